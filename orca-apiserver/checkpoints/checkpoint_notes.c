@@ -1,5 +1,6 @@
 #include "orca-apiserver/checkpoints/checkpoint_notes.h"
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/spec/rollout/checkpoint_gate.h"
@@ -14,7 +15,7 @@ static const Model__Checkpoint *checkpoint_of(const struct api_cache *cache, con
   for (const Model__Checkpoint *checkpoint; (checkpoint = api_next(&all));) {
     const Model__CheckpointMember *member = checkpoint->complete ? checkpoint_member(cache, checkpoint, entry->name) : NULL;
     bool has_waited = member && member->target == entry->revision && (entry->job || member->attempt == entry->generation);
-    if (has_waited && (!newest || checkpoint->order > newest->order))
+    if (has_waited && checkpoint_kind(checkpoint) != CHECKPOINT_UNDO && (!newest || checkpoint->order > newest->order))
       newest = checkpoint;
   }
   return newest;
@@ -33,10 +34,22 @@ static const char *first_owner(const Model__Checkpoint *checkpoint) {
   return "";
 }
 
-static void note_contents(Model__DeployedService *entry, const Model__Checkpoint *checkpoint) {
+static void note_default(const struct api_cache *cache, Model__DeployedService *entry, const Model__Checkpoint *checkpoint) {
+  AUTO_FREE char *choice = checkpoint_get(cache, checkpoint->project, checkpoint->follows)
+                               ? xasprintf("defaults to the older checkpoint %s", checkpoint->follows)
+                               : xstrdup("has no default checkpoint");
+  deploy_add_note(entry,
+                  "an earlier deploy did not complete and may have changed that data, so `orcactl rollback --with-data` %s: "
+                  "to select this deploy's, add `--checkpoint %s`",
+                  choice, checkpoint->id);
+}
+
+static void note_contents(const struct api_cache *cache, Model__DeployedService *entry, const Model__Checkpoint *checkpoint) {
   AUTO_BUF struct buf volumes = BUF_INIT(LIST_MAX), uncovered = BUF_INIT(LIST_MAX);
   deploy_add_note(entry, "checkpoint %s has the data from before this deploy (volumes: %s)", checkpoint->id,
                   join(checkpoint->volumes, checkpoint->n_volumes, &volumes));
+  if (checkpoint_kind(checkpoint) == CHECKPOINT_RETRY)
+    note_default(cache, entry, checkpoint);
   if (checkpoint->n_uncovered)
     deploy_add_note(entry, "checkpoint %s does not cover: %s", checkpoint->id, join(checkpoint->uncovered, checkpoint->n_uncovered, &uncovered));
 }
@@ -69,7 +82,7 @@ void checkpoint_notes_add(const struct api_cache *cache, Model__Deploy *deploy) 
 
     api_set_text(&entry->checkpoint, checkpoint->id);
     if (!api_smap_has(&named, checkpoint->id))
-      note_contents(entry, checkpoint);
+      note_contents(cache, entry, checkpoint);
     api_smap_slot(&named, checkpoint->id);
 
     if (entry->result < MODEL__DEPLOY_RESULT__DEPLOY_BLOCKED || api_smap_has(&hinted, checkpoint->id))

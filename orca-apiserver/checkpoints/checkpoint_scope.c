@@ -233,12 +233,12 @@ static bool deploy_has_failed(const struct workloads *all, const Model__Checkpoi
     if (!member || !(member->owner || workload->changes))
       continue;
 
-    bool was_being_built =
-        member->owner && !member->target && workload->changes && workload->running && workload->running->number == member->revision;
+    bool was_deployed = member->target && checkpoint_kind(checkpoint) != CHECKPOINT_UNDO;
+    bool was_being_built = member->owner && !was_deployed && workload->changes && workload->running && workload->running->number == member->revision;
     const Model__Build *build = was_being_built ? api_build_get(all->cache, all->project, workload->name, 0, NULL) : NULL;
     if (build && build->created_ms <= checkpoint->created_ms && build->ended_ms >= checkpoint->created_ms)
       return true;
-    if (member->target && has_failed(all, workload, member))
+    if (was_deployed && has_failed(all, workload, member))
       return true;
   }
   return false;

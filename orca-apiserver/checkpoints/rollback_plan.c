@@ -103,7 +103,7 @@ static void note_deleted(struct rollback_plan *plan, const char *name) {
 /* A deploy removes services before its checkpoint is taken, so they are not members. */
 static void note_removed_services(struct rollback_plan *plan) {
   int64_t deployed_ms = plan->checkpoint->created_ms;
-  for (size_t i = 0; i < plan->checkpoint->n_members; i++) {
+  for (size_t i = 0; checkpoint_kind(plan->checkpoint) != CHECKPOINT_UNDO && i < plan->checkpoint->n_members; i++) {
     const Model__CheckpointMember *member = plan->checkpoint->members[i];
     const Model__Revision *target = api_cache_revision(plan->all.cache, plan->all.project, member->name, member->target);
     const Model__Revision *before = target ? api_cache_revision(plan->all.cache, plan->all.project, member->name, member->target - 1) : NULL;

@@ -10,6 +10,7 @@
 #include "orca-apiserver/checkpoints/access_rules.h"
 #include "orca-apiserver/checkpoints/checkpoint_scope.h"
 #include "orca-apiserver/checkpoints/checkpoint_secrets.h"
+#include "orca-apiserver/checkpoints/unfinished_revisions.h"
 #include "orca-apiserver/deploy/rollout_verdicts.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/volumes/volume_rollback.h"
@@ -31,7 +32,7 @@ static Model__Checkpoint *new_undo(struct record_writer *writer, const struct ro
   undo->members = xcalloc(work->n_members, sizeof(Model__CheckpointMember *));
   for (size_t i = 0; i < work->n_members; i++) {
     Model__CheckpointMember *member = api_copy_or_new(work->members[i], &model__checkpoint_member__descriptor);
-    PB_SET(member, target, 0);
+    PB_SET(member, target, unfinished_revision(member));
     PB_SET(member, holds_data, workload_holds(plan->items[i].workload, restored));
     PB_SET(member, owner, member->holds_data || strcmp(member->name, work->service) == 0);
     undo->members[undo->n_members++] = member;
@@ -137,6 +138,7 @@ int rollback_switch(const struct secret_edit *edit, struct rollback_plan *plan, 
   deploy_put(deploy, edit->txn, NULL);
   writer_serialize_spec_change(edit->writer, edit->txn);
 
+  unfinished_revisions_note(edit->writer->cache, plan->checkpoint, work, &plan->notes);
   api_set_text(&work->undo, undo->id);
   api_set_text(&work->deploy, deploy->n_services ? deploy->id : NULL); /* an empty one is not stored */
   work->notes = xreallocarray(work->notes, work->n_notes + plan->notes.count + 1, sizeof(char *));

@@ -34,6 +34,10 @@ bool push_may_need_rehearsal(const struct api_cache *cache, const json_t *body, 
   return false;
 }
 
+bool push_was_rehearsed(const char *parameter) {
+  return strcmp(parameter, "rehearsal=" REHEARSAL_NONE) != 0;
+}
+
 static void poll_operation(void *arg) {
   struct push_rehearsal *p = arg;
   const Model__Operation *operation = api_record(p->ctx->cache, API_OPERATIONS, p->id, NULL);

@@ -151,6 +151,20 @@ static bool has_successor(const struct api_cache *cache, const Model__Operation 
   return false;
 }
 
+/* Returns the service's last build if it may replace the rehearsed commit, or NULL. A build that `watch` skips keeps the image. */
+static const Model__Build *newer_build(const struct api_cache *cache, const Model__Operation *operation) {
+  const Model__RehearsedImage *update = operation->rehearsal->update;
+  struct api_records all = api_records_of(cache, API_BUILDS, operation_project(operation), update->service);
+  const Model__Build *last = NULL;
+
+  for (const Model__Build *build; *PB_STR(update->commit) && (build = api_next(&all));) {
+    bool is_failed_repeat = build->state == MODEL__BUILD_STATE__BUILD_FAILED && strcmp(PB_STR(build->commit), update->commit) == 0;
+    if (!*PB_STR(build->sources) && !is_failed_repeat)
+      last = build;
+  }
+  return last && strcmp(PB_STR(last->image), PB_STR(update->image)) != 0 ? last : NULL;
+}
+
 const char *image_rehearsal_why_obsolete(const struct api_cache *cache, const Model__Operation *operation) {
   const Model__RehearsedImage *update = operation->rehearsal->update;
   const Model__Service *service = api_cache_service(cache, operation_project(operation), update->service, NULL);
@@ -161,6 +175,10 @@ const char *image_rehearsal_why_obsolete(const struct api_cache *cache, const Mo
     return "the service was stopped";
   if (has_successor(cache, operation))
     return "a newer image is being rehearsed";
+
+  const Model__Build *newer = newer_build(cache, operation);
+  if (newer && api_build_is_over(newer))
+    return "a newer build has superseded this commit";
   if (current->number == update->revision)
     return NULL;
 
@@ -171,7 +189,11 @@ const char *image_rehearsal_why_obsolete(const struct api_cache *cache, const Mo
 }
 
 bool image_rehearsal_awaits_build(const struct api_cache *cache, const Model__Operation *operation, int64_t now_ms) {
-  if (strcmp(PB_STR(operation->phase), REHEARSAL_PHASE_PLAN) != 0 || now_ms - operation->created_ms > BUILD_WAIT_MS)
+  if (strcmp(PB_STR(operation->phase), REHEARSAL_PHASE_PLAN) != 0)
+    return false;
+  if (newer_build(cache, operation))
+    return true;
+  if (now_ms - operation->created_ms > BUILD_WAIT_MS)
     return false;
 
   const Model__Revision *current = replaced_revision(cache, operation);
@@ -202,6 +224,9 @@ int image_rehearsal_plan(struct record_writer *writer, const struct keyring *rin
 }
 
 bool image_rehearsal_is_current(const struct api_cache *cache, const struct keyring *ring, const Model__Operation *operation) {
+  if (newer_build(cache, operation))
+    return false;
+
   AUTO(image_change_fini)
   struct image_change c = image_change_of(cache, ring, replaced_revision(cache, operation), operation->rehearsal->update->image);
   for (size_t i = 0; i < c.change.count; i++)

@@ -23,10 +23,10 @@ const char *image_rehearsal_why_obsolete(const struct api_cache *cache, const Mo
 /* Creates the sandbox, and discards the report of an earlier attempt. */
 int image_rehearsal_plan(struct record_writer *writer, const struct keyring *ring, Model__Operation *operation, struct storec_txn *txn,
                          struct err *err);
-/* Whether production is still as it was rehearsed. */
+/* Whether production is still as it was rehearsed, and no newer build is under way. */
 bool image_rehearsal_is_current(const struct api_cache *cache, const struct keyring *ring, const Model__Operation *operation);
 int image_rehearsal_deploy(struct record_writer *writer, const Model__Operation *operation, struct storec_txn *txn, struct err *err);
-/* Returns whether planning must wait for the first image of a declared dependency. */
+/* Returns whether planning must wait for a newer build, or for the first image of a declared dependency. */
 bool image_rehearsal_awaits_build(const struct api_cache *cache, const Model__Operation *operation, int64_t now_ms);
 
 #endif

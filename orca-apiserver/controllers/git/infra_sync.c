@@ -14,6 +14,7 @@
 #include "common/text_elide.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/git/push_rehearsal.h"
+#include "orca-apiserver/controllers/git/push_result.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/module_uploads.h"
 #include "orca-apiserver/deploy/renamed_volumes.h"
@@ -57,6 +58,7 @@ struct infra_sync {
   json_t *drifted;      /* see infra_drift.secrets */
   json_t *requested;    /* {PROJECT/NAME: null} that the next fetch deploys even if they are unchanged */
   json_t *included;     /* the same for the current fetch */
+  json_t *consumed;     /* the same for the current deploy */
   bool checked;         /* a dry run has shown that the deploy is accepted */
   char secrets_of[65];  /* the project whose file is being sent */
   char commit[80], subject[200], confirmed[80];
@@ -131,6 +133,8 @@ static Model__GitState *edit_commit(struct infra_sync *s, const char *result, co
 }
 
 static void start_deploy(struct infra_sync *s);
+static void on_fetched(void *arg, json_t *answer, const struct err *err);
+static json_t *request_of(struct infra_sync *s, const Model__GitRepo *repo, struct err *err);
 
 static void on_stored(void *arg, bool succeeded, const struct err *err) {
   struct infra_sync *s = arg;
@@ -187,49 +191,6 @@ static int call(struct infra_sync *s, const char *path, json_t *body, const char
   return s->deploy ? 0 : -1;
 }
 
-/* "shop/api: not ready in time", of the first service that failed. */
-static void explain_failure(int status, const json_t *answer, char out[400]) {
-  size_t i;
-  json_t *one;
-  snprintf(out, 400, "the deploy ended without a result");
-  if (status >= 400)
-    own_request_refusal(answer, out);
-  json_array_foreach(json_object_get(answer, "services"), i, one) {
-    const char *state = json_text(one, "state"), *note = json_as_text(json_array_get(json_object_get(answer, "notes"), 0));
-    if (json_flag(one, "ok") || strcmp(state, "returned") == 0 || strcmp(state, "not_returned") == 0)
-      continue;
-    char *text = xasprintf("%s is %s%s%s%s%s%s", json_text(one, "service"), state, *json_text(one, "reason") ? ": " : "", json_text(one, "reason"),
-                           json_flag(answer, "returned") ? "; the entire atomic deploy was rolled back" : "", *note ? "; " : "", note);
-    api_message_copy(out, 400, text);
-    free(text);
-    return;
-  }
-}
-
-/* A commit does not count as deployed while a service that it leaves alone has failed with the revision of an earlier one. */
-static bool has_earlier_failure(const struct api_cache *cache, char out[400]) {
-  const Model__GitState *state = git_state(cache, NULL);
-  for (size_t i = 0; state && i < state->n_unchanged; i++) {
-    const Model__Service *service = service_by_id(cache, state->unchanged[i]);
-    const Model__Revision *wanted = service ? api_cache_revision(cache, service->project, service->name, service->revision) : NULL;
-    if (!wanted || service->stopped || strcmp(PB_STR(wanted->created_by), GIT_ACTOR) != 0 ||
-        !api_revision_failed(cache, service->project, service->name, service->revision))
-      continue;
-    snprintf(out, 400, "%.130s failed in an earlier commit and is unchanged in this one: run `orcactl git deploy` to retry", state->unchanged[i]);
-    return true;
-  }
-  return false;
-}
-
-/* The next push must deploy a process group again that was rolled back, even if its files stay the same. */
-static bool has_returned_service(const json_t *answer) {
-  json_each(service, json_object_get(answer, "services")) {
-    if (strcmp(json_text(service, "state"), "returned") == 0)
-      return true;
-  }
-  return false;
-}
-
 static void on_deployed(void *arg, int status, const json_t *answer) {
   struct infra_sync *s = arg;
   if (status == 409 && *s->rehearsed && s->rehearsals < REHEARSALS_MAX) {
@@ -242,11 +203,11 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
   char why[400] = "";
   bool ok = status < 400 && json_flag(answer, "ok");
   if (!ok)
-    explain_failure(status, answer, why);
-  ok = ok && !has_earlier_failure(s->ctx->cache, why);
+    push_explain_failure(status, answer, why);
+  ok = ok && !push_has_earlier_failure(s->ctx->cache, why);
   /* A refused deploy has changed nothing. One that was repeated after an interruption has no record of its own, which would say `returned`. */
   s->stays =
-      status < 400 && !json_flag(answer, "returned") && !has_returned_service(answer) && !(s->atomic && s->repeated && !json_flag(answer, "ok"));
+      status < 400 && !json_flag(answer, "returned") && !push_has_returned_service(answer) && !(s->atomic && s->repeated && !json_flag(answer, "ok"));
   own_request_free(s->deploy);
   s->deploy = NULL;
   store_result(s, ok ? "deployed" : "failed", s->stays ? s->names : NULL, why);
@@ -297,14 +258,58 @@ static void on_checked(void *arg, int status, const json_t *answer) {
   start_deploy(s);
 }
 
+/* During a long rehearsal, [git] may have been removed, or another master may have taken over and deployed a newer commit. */
+static bool is_abandoned(const struct infra_sync *s) {
+  const Model__GitState *state = git_state(s->ctx->cache, NULL);
+  return !git_repo(s->ctx->cache) || (state && state->ms > s->started_ms && strcmp(PB_STR(state->node), s->ctx->config->name) != 0);
+}
+
+static void replace_commit(struct infra_sync *s, json_t *answer) {
+  set_status(s, "failure", PUSH_SUPERSEDED);
+  json_decref(TAKE(s->body));
+  json_decref(TAKE(s->names));
+  json_object_update(s->included, s->consumed);
+
+  bool repeated = s->repeated; /* the dropped commit does not count as an interrupted deploy */
+  on_fetched(s, answer, NULL);
+  s->repeated = repeated;
+}
+
+static void on_head(void *arg, json_t *answer, const struct err *err) {
+  struct infra_sync *s = arg;
+  const char *error = err ? err->msg : json_text(answer, "error"), *head = json_text(answer, "commit");
+  s->fetch = NULL;
+
+  if (is_abandoned(s)) {
+    finish(s);
+  } else if (*head && strcmp(head, s->commit) != 0) {
+    replace_commit(s, answer);
+  } else if (*error) {
+    AUTO_FREE char *why = xasprintf(PUSH_HEAD_UNKNOWN ": %s; run `orcactl git deploy` to retry", error);
+    store_result(s, "failed", NULL, why);
+  } else {
+    start_deploy(s);
+  }
+}
+
+/* Asks the Git host, because a webhook may be missing or may have reached another master. */
+static void check_head(struct infra_sync *s) {
+  struct err err;
+  json_t *request = request_of(s, git_repo(s->ctx->cache), &err);
+  if (request) {
+    json_object_update_new(request, allocated(json_pack("{s:s, s:b}", "last", s->commit, "again", false)));
+    s->fetch = git_task_start(s->ctx->loop, request, on_head, s, &err);
+  }
+  if (!s->fetch)
+    on_head(s, NULL, &err);
+}
+
 static void on_rehearsed(void *arg, const char *parameter, int status, const char *error) {
   struct infra_sync *s = arg;
   (void)status;
   push_rehearsal_free(TAKE(s->rehearsal));
 
-  /* During a long rehearsal, another master may have taken over and deployed a newer commit. */
-  const Model__GitState *state = git_state(s->ctx->cache, NULL);
-  if (state && state->ms > s->started_ms && strcmp(PB_STR(state->node), s->ctx->config->name) != 0) {
+  if (is_abandoned(s)) {
     finish(s);
     return;
   }
@@ -315,7 +320,10 @@ static void on_rehearsed(void *arg, const char *parameter, int status, const cha
   }
 
   api_text_copy(s->rehearsed, sizeof s->rehearsed, parameter);
-  start_deploy(s);
+  if (push_was_rehearsed(parameter))
+    check_head(s);
+  else
+    start_deploy(s);
 }
 
 static int rehearse(struct infra_sync *s, const char *overwrite, struct err *err) {
@@ -436,6 +444,8 @@ static void prepare_deploy(struct infra_sync *s, const json_t *answer) {
     AUTO_JSON json_t *all_files = json_copy(s->encrypted);
     AUTO_JSON json_t *compared = allocated(json_copy(s->hashes));
     json_object_update(compared, s->included); /* null matches no hash */
+    json_decref(s->consumed);
+    s->consumed = allocated(json_copy(s->included));
     json_object_clear(s->included);
     bool whole = s->whole || has_new_sync(s->ctx->cache, body);
     json_t *unchanged = push_leave_out_unchanged(whole ? NULL : old, compared, body, s->encrypted);
@@ -478,7 +488,7 @@ static void on_plan(void *arg, int status, const json_t *plan) {
   if (status >= 400 || !changes) {
     char why[400];
     struct err err;
-    explain_failure(status, plan, why);
+    push_explain_failure(status, plan, why);
     err_set(&err, ERR_UNPROCESSABLE, "the repository can't be deployed: %s", why);
     finish_drift(s, NULL, &err);
   } else {
@@ -771,6 +781,7 @@ static void stop(void *arg) {
   json_decref(s->drifted);
   json_decref(s->requested);
   json_decref(s->included);
+  json_decref(s->consumed);
   json_decref(s->hashes);
   free(s->hosts);
 }

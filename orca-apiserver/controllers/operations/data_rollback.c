@@ -12,12 +12,14 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/access/operation_access.h"
 #include "orca-apiserver/checkpoints/rollback_switch.h"
+#include "orca-apiserver/checkpoints/unfinished_revisions.h"
 #include "orca-apiserver/controllers/operations/operation_kind.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/volumes/volume_rollback.h"
 
 #define STOP_TIMEOUT_MINUTES 15
+#define NOTES_MAX 8192u
 
 static bool is_in(const struct operation_round *round, const char *phase) {
   return strcmp(PB_STR(round->operation->phase), phase) == 0;
@@ -204,6 +206,19 @@ static char *start_failure(const Model__DataRollbackWork *work, const Model__Dep
   return NULL;
 }
 
+static const char *list_unfinished(const struct operation_round *round, struct buf *text) {
+  const Model__DataRollbackWork *work = round->operation->data_rollback;
+  const Model__Checkpoint *checkpoint = checkpoint_get(round->cache, operation_project(round->operation), work->checkpoint);
+  struct api_smap notes = {0};
+  if (checkpoint)
+    unfinished_revisions_note(round->cache, checkpoint, work, &notes);
+
+  for (size_t i = 0; i < notes.count; i++)
+    buf_printf(text, "%s; ", notes.list[i].key);
+  api_smap_clear(&notes, NULL);
+  return buf_str(text);
+}
+
 static void await_start(const struct operation_round *round) {
   Model__Operation *operation = round->operation;
   const Model__Deploy *deploy = api_record(round->cache, API_DEPLOYS, PB_STR(operation->data_rollback->deploy), NULL);
@@ -215,10 +230,11 @@ static void await_start(const struct operation_round *round) {
   if (!failure && volumes.state == VOLUME_ROLLBACK_WRITING_BACK)
     return;
 
+  AUTO_BUF struct buf notes = BUF_INIT(NOTES_MAX);
   AUTO_FREE char *error = failure ? xasprintf("code and data were switched, but the services are not ready: %s", failure) : NULL;
   operation_set_step(current_step(round), error ? OPERATION(FAILED) : OPERATION(SUCCEEDED),
-                     "to undo the rollback, run `orcactl rollback %s --with-data --checkpoint %s`", operation->subject,
-                     operation->data_rollback->undo);
+                     "%sto undo the rollback, run `orcactl rollback %s --with-data --checkpoint %s`", list_unfinished(round, &notes),
+                     operation->subject, operation->data_rollback->undo);
   operation_end(operation, error ? OPERATION(FAILED) : OPERATION(SUCCEEDED), error, round->now_ms);
 }
 

@@ -9,6 +9,7 @@
 #include "orca-apiserver/controllers/repositories/sync.h"
 #include "orca-apiserver/controllers/repositories/sync_due.h"
 #include "orca-apiserver/controllers/table.h"
+#include "orca-apiserver/git/push_rehearsal.h"
 #include "orca-apiserver/git/status_report.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
@@ -61,6 +62,13 @@ static void queue_report(struct repositories *r, const Model__RepositoryLink *li
                                   "state", (int)status->state, "message", PB_STR(status->message), "deploy", deploy));
 }
 
+static void queue_superseded(struct repositories *r, const Model__RepositoryLink *old) {
+  AUTO_PB Model__RepositoryLink *link = link_edit(old);
+  PB_SET(link->status, state, MODEL__REPOSITORY_STATE__REPOSITORY_FAILED);
+  api_set_text(&link->status->message, PUSH_SUPERSEDED);
+  queue_report(r, link, NULL);
+}
+
 /* The previews' controller reports for previews. */
 static void queue_reports(struct repositories *r, const Model__RepositoryLink *old, const Model__RepositoryLink *now) {
   const Model__RepositoryStatus *before = repository_status(old), *after = repository_status(now);
@@ -68,6 +76,9 @@ static void queue_reports(struct repositories *r, const Model__RepositoryLink *o
   if (now->preview_of || (same_commit && before->state == after->state))
     return;
 
+  bool was_rehearsing = before->state == MODEL__REPOSITORY_STATE__REPOSITORY_BUILDING && !before->build_service;
+  if (!same_commit && was_rehearsing)
+    queue_superseded(r, old);
   if (!same_commit && before->state == MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING && before->deploy)
     queue_report(r, old, before->deploy);
   queue_report(r, now, NULL);

@@ -26,7 +26,7 @@
 #define NOTES_MAX 30u
 #define RETRIES_MAX 6u /* after 1, 2, 4, 8, 16 and 32 seconds */
 
-enum phase { READING, CHECKING, PROVIDING, CHOOSING, BUILDING, REHEARSING, STARTING, POSTING, RETRYING, ENDING, DONE };
+enum phase { READING, CHECKING, PROVIDING, CHOOSING, BUILDING, REHEARSING, CHECKING_HEAD, STARTING, POSTING, RETRYING, ENDING, DONE };
 
 struct sync {
   struct controller *controller;
@@ -90,6 +90,7 @@ static void add_notes(struct sync *s, const json_t *notes) {
 /* ---- the deploy ---- */
 
 static void on_rehearsed(void *arg, const char *parameter, int status, const char *error);
+static void check_head(struct sync *s);
 
 /* Whoever may push to the branch is a deployer of this project, and nothing more. mode: one more parameter. Without `done`, the
  * deploy is only rehearsed. */
@@ -131,7 +132,9 @@ static void on_rehearsed(void *arg, const char *parameter, int status, const cha
   push_rehearsal_free(TAKE(s->rehearsal));
   api_set_text(&s->rehearsed, parameter);
 
-  if (!error)
+  if (!error && push_was_rehearsed(parameter))
+    check_head(s);
+  else if (!error)
     enter(s, CHOOSING);
   else if (own_request_is_transient(status) && s->retries < RETRIES_MAX)
     retry_later(s);
@@ -298,6 +301,35 @@ static json_t *request_of(const struct sync *s, struct err *err) {
   Model__RepositoryLink settings = *origin; /* shares its parts */
   settings.branch = link->branch;
   return app_repo_request(s->ctx->cache, s->ctx->keyring, s->ctx->config, &settings, false, err);
+}
+
+static void on_head(void *arg, json_t *answer, const struct err *err) {
+  struct sync *s = arg;
+  const char *error = err ? err->msg : json_text(answer, "error");
+  s->task = NULL;
+
+  if (json_flag(answer, "changed"))
+    enter(s, DONE); /* the record stays unfinished, so sync_due() starts again with the same requests */
+  else if (*error)
+    end_with(s, MODEL__REPOSITORY_STATE__REPOSITORY_FAILED, PUSH_HEAD_UNKNOWN ": %s; run `orcactl repo sync -p %s` to retry", error,
+             s->link->project);
+  else
+    enter(s, CHOOSING);
+}
+
+/* The commit may have been reverted during its rehearsal. */
+static void check_head(struct sync *s) {
+  struct err err;
+  json_t *request = request_of(s, &err);
+  s->phase = CHECKING_HEAD;
+
+  if (request) {
+    json_object_update_new(json_object_get(request, "application"),
+                           allocated(json_pack("{s:s, s:b, s:b}", "last", json_text(s->answer, "commit"), "poll", true, "skip_files", true)));
+    s->task = git_task_start(s->ctx->loop, request, on_head, s, &err);
+  }
+  if (!s->task)
+    on_head(s, NULL, &err);
 }
 
 static int start_reading(struct sync *s, bool force, struct err *err) {

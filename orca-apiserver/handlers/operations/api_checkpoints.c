@@ -5,6 +5,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/checkpoints/rollback_plan.h"
+#include "orca-apiserver/checkpoints/unfinished_revisions.h"
 #include "orca-apiserver/handlers/operations/operation_start.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
@@ -179,6 +180,10 @@ static void reply_plan(struct api_request *r) {
     api_fail(r, &err);
     return;
   }
+
+  AUTO_PB Model__DataRollbackWork *work = pb_new(&model__data_rollback_work__descriptor);
+  rollback_plan_record(&plan, work);
+  unfinished_revisions_note(&r->api->cache, plan.checkpoint, work, &plan.notes);
 
   const Model__Checkpoint *latest = checkpoint_latest(&r->api->cache, service->project, service->name);
   if (latest && strcmp(PB_STR(latest->follows), plan.checkpoint->id) == 0) {

@@ -144,7 +144,7 @@ int cmd_repo_status(struct ctl *ctl) {
 /* Prints the output of the running build, unless it is the one in `shown`. The repository's state reports a failure. */
 static void show_build(struct ctl *ctl, const json_t *link, json_t **shown) {
   json_t *build = json_object_get(link, "build");
-  if (ctl->output == CTL_JSON || strcmp(json_text(link, "state"), "building") != 0 || json_equal(build, *shown))
+  if (ctl->output == CTL_JSON || strcmp(json_text(link, "state"), "building") != 0 || !json_is_object(build) || json_equal(build, *shown))
     return;
 
   json_decref(*shown);

@@ -247,6 +247,50 @@ def test_a_push_to_an_application_is_built_and_then_rehearsed(cluster, tmp_path,
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("source", ["infra", "application", "build"])
+def test_a_commit_that_is_withdrawn_during_its_rehearsal_is_not_deployed(cluster, tmp_path, source):
+    def push(script):
+        text = app(script, "rehearse = true")
+        checkout.push({"infra": {"cluster.toml": settings, "services/shop/service.toml": text}, "application": {"service.toml": text},
+                       "build": {"Dockerfile": DOCKERFILE, "migrate": script}}[source])
+
+    c = cluster
+    sync = {"infra": ["git", "deploy"], "application": ["repo", "sync", "-p", "shop"], "build": ["build", "shop/app", "--wait"]}[source]
+    with GitHost() as host:
+        url = host.create("acme/shop")
+        settings = f'[cluster]\nname = "test"\n[git]\nrepo = "{url}"\n'
+        checkout = Checkout(host, "acme/shop", tmp_path / "shop")
+        shutil.copy("/bin/busybox", tmp_path / "shop")
+        push("test 1")
+        if source == "infra":
+            (c.infra / "cluster.toml").write_text(settings)
+            c.deploy("shop", app(deploy="rehearse = true"))
+            wait_for(lambda: c.api("GET", "/api/v1/git").json()["result"] == "deployed", 60)
+        elif source == "application":
+            c.ctl("repo", "connect", url, timeout=120)
+        else:
+            c.deploy("shop", app("sh /migrate", "rehearse = true", source=f'build.repo = "{url}"'), timeout=120)
+        write(c, "row", name="app")
+
+        earlier = len(rehearsals(c))
+        push("sleep 3; echo damaged >/data/words")
+        client = in_background(c, *sync)
+        wait_for(lambda: len(rehearsals(c)) > earlier, 90, every=0.2)
+        push("test 1" if source == "build" else MIGRATES)
+        if source == "build":
+            c.ctl(*sync, timeout=120)
+
+        said = client.communicate(timeout=200)[0]
+        assert "not a valid service name" not in said
+        if source == "build":
+            assert client.returncode == 1 and rehearsals(c)[earlier]["state"] == "cancelled" and read(c, name="app") == "row", said
+            return
+
+        wait_for(lambda: source != "infra" or c.api("GET", "/api/v1/git").json()["result"] == "deployed", 120)
+        assert client.returncode == 0 and read(c, name="app") == "row\nmigrated" and len(rehearsals(c)) == earlier + 2, said
+
+
+@pytest.mark.long
 def test_the_first_build_of_a_service_with_data_is_rehearsed(cluster, tmp_path):
     c = cluster
     in_production(c, app())

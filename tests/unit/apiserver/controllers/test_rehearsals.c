@@ -214,8 +214,47 @@ static void a_first_build_must_pass_in_a_running_project(void **state) {
   assert_false(image_rehearsal_awaits_build(cache, front, front->created_ms + 3600000));
 }
 
+static void put_second_build(struct world *w, Model__BuildState state, const char *sha, const char *image) {
+  char key[KEY_MAX];
+  AUTO_PB Model__Build *build = build_record_new(&w->api.cache, build_spec(&w->api.cache, "shop", "web"), "test", T0);
+  PB_SET(build, number, 2);
+  PB_SET(build, state, state);
+  api_set_text(&build->commit, sha);
+  api_set_text(&build->image, image);
+
+  key_numbered(key, KEY_BUILDS, "shop", "web", build->number);
+  put(w, key, &build->base);
+}
+
+static void a_newer_build_holds_the_image_and_then_decides(void **state) {
+  struct world *w = *state;
+  const struct api_cache *cache = &w->api.cache;
+  put_services(w, "shop", SERVICE("web") "deploy.rehearse = true\n");
+  assert_true(starts_for(w, "web"));
+  put_services(w, "shop", "[[service]]\nname = 'web'\nbuild.repo = 'https://git.test/web.git'\n");
+  put_web_build(w, NULL);
+
+  AUTO_PB Model__Operation *operation = api_copy_or_new(operation_newest(cache, OPERATION_REHEARSAL), &model__operation__descriptor);
+  api_set_text(&operation->rehearsal->update->commit, "aa");
+  put_second_build(w, MODEL__BUILD_STATE__BUILD_QUEUED, NULL, NULL);
+  assert_null(image_rehearsal_why_obsolete(cache, operation));
+  assert_true(image_rehearsal_awaits_build(cache, operation, operation->created_ms + 3600000));
+
+  put_second_build(w, MODEL__BUILD_STATE__BUILD_SUCCEEDED, "bb", "app:2"); /* skipped */
+  assert_null(image_rehearsal_why_obsolete(cache, operation));
+  assert_false(image_rehearsal_awaits_build(cache, operation, operation->created_ms));
+  put_second_build(w, MODEL__BUILD_STATE__BUILD_FAILED, "aa", NULL);
+  assert_null(image_rehearsal_why_obsolete(cache, operation));
+
+  put_second_build(w, MODEL__BUILD_STATE__BUILD_FAILED, "bb", NULL);
+  assert_non_null(image_rehearsal_why_obsolete(cache, operation));
+  put_second_build(w, MODEL__BUILD_STATE__BUILD_SUCCEEDED, "bb", "app:1");
+  assert_non_null(image_rehearsal_why_obsolete(cache, operation));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test_setup_teardown(a_newer_build_holds_the_image_and_then_decides, setup, world_teardown),
       cmocka_unit_test_setup_teardown(only_data_in_the_project_can_be_rehearsed, setup, world_teardown),
       cmocka_unit_test_setup_teardown(migrations_run_before_other_clients, setup, world_teardown),
       cmocka_unit_test_setup_teardown(declared_dependencies_decide_in_a_cycle, setup, world_teardown),

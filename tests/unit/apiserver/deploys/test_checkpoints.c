@@ -514,6 +514,47 @@ static void clients_that_cannot_be_stopped_prevent_it(void **state) {
   expect_refusal(w, "unreachable node n2");
 }
 
+static void expect_in_plan(struct world *w, const char *checkpoint, const char *text) {
+  struct api_request *r = ask(w, "POST", ROLLBACK "?dry_run", "secret-admin", NULL, "checkpoint", checkpoint);
+  if (!strstr(buf_str(&r->out), text))
+    fail_msg("expected '%s' in %s", text, buf_str(&r->out));
+  api_request_unref(r);
+}
+
+static void a_rollback_and_its_undo_name_the_unfinished_revision(void **state) {
+  struct world *w = *state;
+  const char *removed = "web: revision 2 (a canary or incomplete rollout) is removed";
+  deploy(w, "", APP("2"));
+  take_checkpoints(w);
+  expect_in_plan(w, chosen(w)->id, removed);
+
+  start_rollback(w);
+  end_instance(w, "worker");
+  advance(w);
+  run_controller(w);
+  clock_ms += HOUR;
+  run_controller(w);
+
+  const Model__Operation *operation = advance(w);
+  assert_non_null(strstr(operation->steps[operation->n_steps - 1]->detail, removed));
+  expect_in_plan(w, operation->data_rollback->undo, "web: revision 2 (a canary or incomplete rollout) is not restored");
+}
+
+static void a_retry_names_the_default_checkpoint(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), ROLLED_BACK);
+  roll_out(w, APP("3"), COMPLETE);
+  AUTO_FREE char *text = xasprintf("older checkpoint %s: to select this deploy's, add `--checkpoint %s`", chosen(w)->id,
+                                   checkpoint_latest(&w->api.cache, "shop", "web")->id);
+
+  size_t found = 0;
+  struct api_records all = api_records(&w->api.cache, API_DEPLOYS);
+  for (const Model__Deploy *record; (record = api_next(&all));)
+    for (size_t i = 0; i < record->services[0]->n_notes; i++)
+      found += strstr(record->services[0]->notes[i], text) != NULL;
+  assert_int_equal(found, 1);
+}
+
 static void the_plan_names_what_it_leaves_alone(void **state) {
   struct world *w = *state;
   add_cache(w);
@@ -689,6 +730,8 @@ int main(void) {
       SHOP_TEST(a_stopped_database_blocks_only_its_declared_clients),
       SHOP_TEST(an_outdated_worker_does_not_refuse_the_key),
       SHOP_TEST(a_password_in_a_mounted_file_identifies_a_client),
+      SHOP_TEST(a_rollback_and_its_undo_name_the_unfinished_revision),
+      SHOP_TEST(a_retry_names_the_default_checkpoint),
       SHOP_TEST(the_plan_names_what_it_leaves_alone),
       SHOP_TEST(another_writer_of_a_host_path_prevents_it),
   };
