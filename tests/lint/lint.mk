@@ -3,7 +3,7 @@
 .PHONY: fmt lint lint-quick lint-tidy lint-changed lint-shell lint-house lint-units lint-docs lint-links lint-format lint-python lint-web lint-comments lint-names lint-acl lint-cores lint-blocking lint-compatibility
 
 # This commit has passed clang-format and clang-tidy, so the quick checks take only what is new since.
-LINTED_COMMIT := 46d611f4
+LINTED_COMMIT := 3a48b9ea
 
 fmt:
 	clang-format -i $$(git ls-files '*.[ch]')
@@ -42,7 +42,7 @@ lint-python:
 	@mypy --strict --cache-dir $(B)/mypy --no-error-summary $(TYPED_PYTHON)
 	@# These build on modules without annotations.
 	@MYPYPATH=tests/lib:tests/tiers:tests/compatibility:tests/bench:tests/integration/web mypy --strict --follow-imports=silent --allow-untyped-calls --explicit-package-bases --cache-dir $(B)/mypy-on-untyped --no-error-summary tests/lib/metrics_files.py tests/lib/virtual_machine.py tests/cluster/overload/stalls.py tests/cluster/applications/test_connection_resets.py tests/lib/docker_images/engine_images.py tests/lib/docker_images/runtime_images.py tests/lib/docker_images/application_images.py tests/bench/data/bench_backup.py tests/bench/bench_log_history.py \
-	  tests/lib/accounts tests/tiers tests/compatibility tests/lib/api_responses tests/lib/databases tests/bench/bench_database.py tests/lib/docker_images/crafted_images.py tests/lib/pypi_tools.py tests/lib/servers/role_service.py tests/lib/servers/mock_api.py tests/bench/bench_rollout.py tests/bench/bench_repository.py tests/bench/data/bench_sync.py tests/lib/web_page.py tests/integration/edits/writers.py tests/integration/web/web_demo.py
+	  tests/lib/accounts tests/tiers tests/compatibility tests/lib/api_responses tests/lib/databases tests/bench/bench_database.py tests/lib/docker_images/crafted_images.py tests/lib/pypi_tools.py tests/lib/servers/role_service.py tests/lib/servers/mock_api.py tests/bench/bench_rollout.py tests/bench/bench_repository.py tests/bench/data/bench_sync.py tests/bench/data/bench_checkpoint.py tests/bench/data/bench_rehearsal.py tests/lib/web_page.py tests/integration/edits/writers.py tests/integration/web/web_demo.py
 	@MYPYPATH=tests/lib:tests mypy --strict --follow-imports=silent --allow-untyped-calls --explicit-package-bases --cache-dir $(B)/mypy-year --no-error-summary tests/year tests/integration/interfaces/test_year_checks.py
 lint-format:
 	@{ git diff --name-only --diff-filter=d $(LINTED_COMMIT) -- '*.[ch]' 2>/dev/null || git ls-files '*.[ch]'; } | xargs -r clang-format --dry-run --Werror

@@ -7,13 +7,11 @@ import threading
 import time
 
 from databases.engines import PASSWORD, Database
+from databases.large_table import ROWS, create_large_table
 from figures import median, table
 from orca import Cluster
 
 ROUNDS = 5
-ROWS = 1 << 19  # four to a page
-FILL = f"create table t (id int primary key, n int, note text); insert into t select id, 0, repeat('x', 1900) from generate_series(1, {ROWS}) id;"
-DIRTY_BUFFERS = f"update t set n = 1 where id = any (array(select generate_series(1, {ROWS}, 24)));"  # so the table's file changes in every round
 
 
 def deploy(c: Cluster, database: Database, version: int) -> None:
@@ -55,10 +53,7 @@ def main() -> dict[str, float]:
     with Cluster() as c:
         database = Database(c, "postgres", "db")
         deploy(c, database, 0)
-        database.wait()
-        for statement in (FILL, "vacuum t;", "checkpoint;", DIRTY_BUFFERS):
-            database.query(statement)
-        assert int(database.query("select pg_table_size('t');")[0]) >= 1 << 30
+        create_large_table(database)
 
         waits, durations = zip(*(measure(c, database, version) for version in range(1, ROUNDS + 2)))
         assert c.api("GET", "/api/v1/checkpoints").json()["checkpoints"], "the deploys took no checkpoint"

@@ -4,8 +4,8 @@ import time
 from typing import Any
 
 from backups import local, settings
-from bench_checkpoint import FILL
 from databases.engines import Database
+from databases.large_table import create_large_table
 from figures import require, table
 from orca import Cluster
 from rounds import interleave, medians, ratio, target, text
@@ -42,9 +42,7 @@ def main() -> dict[str, Any]:
         database = Database(c, "postgres", "db")
         (c.infra / "cluster.toml").write_text(settings(local(c.dir / "disk")))
         c.deploy("shop", database.service(), timeout=600)
-        database.wait()
-        for statement in (FILL, "vacuum t;", "checkpoint;"):
-            database.query(statement)
+        create_large_table(database)
 
         backup = database.back_up()
         c.write("shop", database.service() + web(database))
