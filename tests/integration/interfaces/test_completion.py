@@ -26,7 +26,7 @@ def test_verbs_and_options():
     assert offered("completion", "") == ["bash", "fish", "zsh"] and offered("completion", "bash", "") == []
     assert offered("-C", "") == [":files"]
     assert "status" in offered("help", "") and offered("no-such-verb", "") == []
-    assert offered("env", "") == offered("preview", "") == ["create", "list", "rm"] and "list" in offered("db", "")
+    assert offered("env", "") == offered("preview", "") == ["create", "data", "list", "rm"] and "list" in offered("db", "")
     assert "rotate-key" in offered("help", "secrets", "") and offered("help", "status", "") == []
     assert offered("token", "create", "--role", "") == ["admin", "deployer", "viewer"] and offered("install-service", "--role", "w") == ["worker"]
     assert offered("top", "--sort", "m") == ["memory"]
