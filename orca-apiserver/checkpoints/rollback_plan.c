@@ -206,7 +206,7 @@ static int check_revision(struct rollback_plan *plan, const struct rollback_item
   if (rollback_check_revision(cache, service, item->revision, caller_sees, caller, err) < 0)
     return -1;
 
-  /* That check compares a child with its parent's present revision, but the parent goes back too. */
+  /* The rollback check compares a child with its parent's current revision, but the parent is rolled back too. */
   bool has_restored_parent = spec_inherits(target->spec) && checkpoint_member(cache, plan->checkpoint, target->spec->inherit);
   if (!has_restored_parent && rollback_check_group(cache, service, item->revision, err) < 0)
     return -1;

@@ -28,7 +28,7 @@ static void add_source(struct volume_snapshot_sources *sources, const Model__Vol
   sources->records[sources->count++] = record;
 }
 
-/* The copy has volumes in place of host paths. */
+/* Adds the host paths that the sandbox spec has replaced with named volumes. */
 static int add_host_paths(const struct step *s, const Model__ServiceSpec *copy, struct volume_snapshot_sources *sources, struct err *err) {
   struct api_records all = volumes_of_project(s->ctx->cache, s->sandbox->origin);
 

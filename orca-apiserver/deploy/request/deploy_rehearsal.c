@@ -26,7 +26,7 @@ static bool is_push(const struct deploy_request *d) {
   return d->request->by_git || *d->request->by_repository;
 }
 
-/* NULL: the item is unchanged or removed. */
+/* Returns the revision that the plan item deploys, or NULL if the item is unchanged or removed. */
 static const Model__Revision *target_of(const struct api_cache *cache, const struct api_plan_item *item) {
   if (item->revision || (!item->service && !item->job))
     return item->revision;
