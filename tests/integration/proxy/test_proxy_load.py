@@ -1,6 +1,7 @@
 """What orca-proxy reports for scaling and rollouts, and what requests get that no instance can take now."""
-import threading
+import statistics
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from proxy_util import HOST, Origin, Proxy, answering, wait_for, with_gateway
 
@@ -65,36 +66,41 @@ def test_failures_are_counted_for_their_revision():
 
 
 def test_more_than_an_instance_can_do_is_refused_early():
-    """One thread that takes 10 ms for each request, and 60 clients that ask all the time."""
-    lock = threading.Lock()
+    """One worker that takes 10 ms for each request, and 60 busy clients. The limit adapts with each response, so the test counts them."""
+    clients, warm_up, adapting, measured = 60, 20, 130, 70
+    waiting, queue_lengths = set(), []
 
     def single(wire, origin):
         while True:
             wire.request()
-            with lock:
-                time.sleep(0.01)
+            waiting.add(wire)
+            queue_lengths.append(len(waiting))
+            worker.submit(time.sleep, 0.01).result(timeout=60)
+            waiting.remove(wire)
             wire.send("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
 
-    with Origin(single) as a, Proxy([f"route shop/api domain={HOST} overload=529 {a.to}"], workers=1) as p:
-        w = p.connect()
-        for _ in range(20):
-            assert p.get(wire=w).status == 200
-        end, answers = time.monotonic() + 2, []
+    def client(wire):
+        """Returns the responses to the requests that it sent after the limit had adapted."""
+        responses = []
+        while len(queue_lengths) < warm_up + adapting + measured:
+            assert time.monotonic() < deadline, "the instance gets no more requests"
+            adapted = len(queue_lengths) >= warm_up + adapting
+            response = p.get(wire=wire)
+            if adapted:
+                responses.append(response)
+            if response.status != 200:
+                time.sleep(0.05)
+        return responses
 
-        def ask():
-            wire = p.connect()
-            while time.monotonic() < end:
-                began = time.monotonic()
-                m = p.get(wire=wire)
-                answers.append((m.status, time.monotonic() - began, began, m.get("Retry-After")))
-                if m.status != 200:
-                    time.sleep(0.05)
-        threads = [threading.Thread(target=ask) for _ in range(60)]
-        for t in threads:
-            t.start()
-        for t in threads:
-            t.join()
-        late = [a for a in answers if a[2] > end - 0.7]
-        served = sorted(a[1] for a in late if a[0] == 200)
-        assert {a[0] for a in late} == {200, 529} and all(a[3] for a in late if a[0] == 529)
-        assert len(served) > 20 and served[len(served) // 2] < 0.4, "without a limit it is 0.6 s"
+    with ThreadPoolExecutor(1) as worker, Origin(single) as a, Proxy([f"route shop/api domain={HOST} overload=529 {a.to}"], workers=1) as p:
+        wires = [p.connect() for _ in range(clients)]
+        for _ in range(warm_up):
+            assert p.get(wire=wires[0]).status == 200
+
+        deadline = time.monotonic() + 60
+        with ThreadPoolExecutor(clients) as pool:
+            late = [response for responses in pool.map(client, wires) for response in responses]
+
+    assert {response.status for response in late} == {200, 529}
+    assert all(response.get("Retry-After") for response in late if response.status == 529)
+    assert statistics.median(queue_lengths[-measured:]) < 40, "without a limit, all 60 requests wait in the instance"
