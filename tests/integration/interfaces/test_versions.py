@@ -63,8 +63,8 @@ def tree(tmp_path: pathlib.Path) -> pathlib.Path:
 
 @pytest.mark.main("cluster/versions")
 def test_the_version_has_the_utc_time_and_the_hash(tree: pathlib.Path) -> None:
-    assert version(tree) == "0.2.20261229120000.0.g" + run(tree, "git", "rev-parse", "HEAD")[:8]
-    assert_increasing("0.1.0-99", version(tree) + "-1", version(tree) + "-2", "0.9")
+    assert version(tree) == "0.9.0.20261229120000.0.g" + run(tree, "git", "rev-parse", "HEAD")[:8]
+    assert_increasing("0.1.0-99", "0.2.20270101000000.0.g67d55396-1", version(tree) + "-1", version(tree) + "-2", "0.9.1")
     run(tree, "deploy/release/version", "--check", version(tree))
 
 
@@ -112,11 +112,11 @@ def test_a_clone_of_another_user_has_its_version(tree: pathlib.Path) -> None:
 
 def test_a_plain_copy_has_an_unknown_version(tree: pathlib.Path) -> None:
     copy = shutil.copytree(tree, tree / "copy", ignore=shutil.ignore_patterns(".git"))
-    assert version(copy) == "0.2.0.unknown"
+    assert version(copy) == "0.9.0.0.unknown"
     assert_increasing("0.1.0-99", version(copy), version(tree))
 
     (copy / ".git").write_text("gitdir: missing\n")
-    assert version(copy) == "0.2.0.unknown"
+    assert version(copy) == "0.9.0.0.unknown"
 
 
 def test_make_compiles_the_version_only_when_it_changes(tree: pathlib.Path) -> None:
