@@ -10,8 +10,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/deploy/previews/preview_files.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
-
-#define RESOLVED_MAX ((size_t)4 << 20)
+#include "orca-apiserver/state/dependencies/settings_scan.h"
 
 struct address {
   char host[SPEC_EGRESS_HOST];
@@ -20,14 +19,8 @@ struct address {
 };
 
 struct search {
-  const struct api_cache *cache;
-  const struct keyring *keyring;
-  const char *project;
   const Model__ServiceSpec **specs;
   struct api_smap *servers;
-  struct buf secret; /* the one that was opened last */
-  bool failed;
-  struct err *err;
 };
 
 static bool parse(const char *text, struct address *ret) {
@@ -70,53 +63,24 @@ static void add_server(void *arg, const char *server) {
   api_smap_slot(search->servers, server);
 }
 
-/* A missing secret is empty. Binary data ends at its first NUL. */
-static const char *open_secret(struct search *search, const char *name) {
-  const Model__Secret *secret = secrets_find(search->cache, search->project, name);
-  buf_wipe(&search->secret);
-  search->secret = BUF_INIT(SECRETS_VALUE_MAX + 1);
-
-  if (secret && secrets_open(search->keyring, secret, &search->secret, search->err) < 0)
-    search->failed = true;
-  return buf_str(&search->secret);
-}
-
-static bool look_up(void *arg, const char *name, const uint8_t **ret, size_t *ret_len) {
-  const char *text = open_secret(arg, name);
-  *ret = (const uint8_t *)text;
-  *ret_len = strlen(text);
-  return true;
-}
-
-static void scan_value(void *arg, const struct spec_value *value) {
-  struct search *search = arg;
-  if (value->table->descriptor == &model__preview_rules__descriptor)
-    return;
-
-  if (value->reaches == REACH_SECRET)
-    server_addresses_find(value->text, open_secret(search, value->text), true, add_server, search);
-  if (value->reaches == REACH_SECRETS_IN_TEXT || value->table->descriptor == &model__release_step__descriptor)
-    server_addresses_find(value->label, value->text, false, add_server, search);
-  if (value->reaches != REACH_SECRETS_IN_TEXT)
-    return;
-
-  AUTO(buf_wipe) struct buf text = BUF_INIT(RESOLVED_MAX);
-  if (spec_fill_template(value->text, look_up, search, &text, search->err) < 0)
-    search->failed = true;
-  else
-    server_addresses_find(value->label, buf_str(&text), true, add_server, search);
+static void find_servers(void *search, const struct scanned_setting *setting) {
+  if (setting->literal)
+    server_addresses_find(setting->name, setting->literal, false, add_server, search);
+  if (setting->resolved)
+    server_addresses_find(setting->name, setting->resolved, true, add_server, search);
 }
 
 int preview_find_servers(const struct api_cache *cache, const struct keyring *keyring, const char *project, struct api_smap *servers,
                          struct err *err) {
   AUTO_FREE const Model__ServiceSpec **specs = preview_source_specs(cache, project);
-  struct search search = {.cache = cache, .keyring = keyring, .project = project, .specs = specs, .servers = servers, .err = err};
+  const struct project_secrets secrets = {.cache = cache, .ring = keyring, .project = project};
+  struct search search = {.specs = specs, .servers = servers};
 
+  bool failed = false;
   for (size_t i = 0; specs[i]; i++)
-    spec_walk(specs[i], scan_value, &search);
-  buf_wipe(&search.secret);
+    failed |= settings_scan(&secrets, specs[i], find_servers, &search, err) < 0;
 
-  return search.failed ? err_context(err, "cannot determine the external servers of %s", project) : 0;
+  return failed ? err_context(err, "cannot determine the external servers of %s", project) : 0;
 }
 
 static bool is_allowed(const Model__PreviewRules *rules, const char *server) {
