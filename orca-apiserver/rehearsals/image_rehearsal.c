@@ -151,8 +151,7 @@ static bool has_successor(const struct api_cache *cache, const Model__Operation 
   return false;
 }
 
-/* Returns the service's last build if it may replace the rehearsed commit, or NULL. A build that `watch` skips keeps the image. */
-static const Model__Build *newer_build(const struct api_cache *cache, const Model__Operation *operation) {
+const Model__Build *image_rehearsal_last_build(const struct api_cache *cache, const Model__Operation *operation) {
   const Model__RehearsedImage *update = operation->rehearsal->update;
   struct api_records all = api_records_of(cache, API_BUILDS, operation_project(operation), update->service);
   const Model__Build *last = NULL;
@@ -162,7 +161,13 @@ static const Model__Build *newer_build(const struct api_cache *cache, const Mode
     if (!*PB_STR(build->sources) && !is_failed_repeat)
       last = build;
   }
-  return last && strcmp(PB_STR(last->image), PB_STR(update->image)) != 0 ? last : NULL;
+  return last;
+}
+
+/* Returns the service's last build if it may replace the rehearsed commit, or NULL. A build that `watch` skips keeps the image. */
+static const Model__Build *newer_build(const struct api_cache *cache, const Model__Operation *operation) {
+  const Model__Build *last = image_rehearsal_last_build(cache, operation);
+  return last && strcmp(PB_STR(last->image), PB_STR(operation->rehearsal->update->image)) != 0 ? last : NULL;
 }
 
 const char *image_rehearsal_why_obsolete(const struct api_cache *cache, const Model__Operation *operation) {
@@ -189,11 +194,11 @@ const char *image_rehearsal_why_obsolete(const struct api_cache *cache, const Mo
 }
 
 bool image_rehearsal_awaits_build(const struct api_cache *cache, const Model__Operation *operation, int64_t now_ms) {
-  if (strcmp(PB_STR(operation->phase), REHEARSAL_PHASE_PLAN) != 0)
-    return false;
-  if (newer_build(cache, operation))
+  bool is_planning = strcmp(PB_STR(operation->phase), REHEARSAL_PHASE_PLAN) == 0;
+  bool is_finishing = operation->rehearsal->update && strcmp(PB_STR(operation->phase), OPERATION_PHASE_CLEANUP) == 0;
+  if ((is_planning || is_finishing) && newer_build(cache, operation))
     return true;
-  if (now_ms - operation->created_ms > BUILD_WAIT_MS)
+  if (!is_planning || now_ms - operation->created_ms > BUILD_WAIT_MS)
     return false;
 
   const Model__Revision *current = replaced_revision(cache, operation);
@@ -224,9 +229,6 @@ int image_rehearsal_plan(struct record_writer *writer, const struct keyring *rin
 }
 
 bool image_rehearsal_is_current(const struct api_cache *cache, const struct keyring *ring, const Model__Operation *operation) {
-  if (newer_build(cache, operation))
-    return false;
-
   AUTO(image_change_fini)
   struct image_change c = image_change_of(cache, ring, replaced_revision(cache, operation), operation->rehearsal->update->image);
   for (size_t i = 0; i < c.change.count; i++)

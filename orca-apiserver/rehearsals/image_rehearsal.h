@@ -23,10 +23,12 @@ const char *image_rehearsal_why_obsolete(const struct api_cache *cache, const Mo
 /* Creates the sandbox, and discards the report of an earlier attempt. */
 int image_rehearsal_plan(struct record_writer *writer, const struct keyring *ring, Model__Operation *operation, struct storec_txn *txn,
                          struct err *err);
-/* Whether production is still as it was rehearsed, and no newer build is under way. */
+/* Whether production is still as it was rehearsed. */
 bool image_rehearsal_is_current(const struct api_cache *cache, const struct keyring *ring, const Model__Operation *operation);
 int image_rehearsal_deploy(struct record_writer *writer, const Model__Operation *operation, struct storec_txn *txn, struct err *err);
-/* Returns whether planning must wait for a newer build, or for the first image of a declared dependency. */
+/* Returns the service's latest build that competes with the rehearsed image, or that produced it. NULL: the image is not built from a commit. */
+const Model__Build *image_rehearsal_last_build(const struct api_cache *cache, const Model__Operation *operation);
+/* Returns whether the plan or the deploy must wait for a newer build, or for the first image of a declared dependency. */
 bool image_rehearsal_awaits_build(const struct api_cache *cache, const Model__Operation *operation, int64_t now_ms);
 
 #endif

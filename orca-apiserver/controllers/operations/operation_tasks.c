@@ -5,8 +5,11 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/json.h"
 #include "orca-apiserver/access/operation_access.h"
 #include "orca-apiserver/access/quoted_output.h"
+#include "orca-apiserver/git/build_fetch.h"
+#include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/state/operations/operation.h"
@@ -29,6 +32,7 @@ struct task {
   struct command_pipe *pipe;
   struct own_request *request;
   struct bus_call *log_call;
+  struct git_task *git;
   bool is_short; /* a command or deploy that is running now */
   bool resumes;  /* the commands of a pipe may already be running */
 };
@@ -40,6 +44,7 @@ static void task_free(void *arg) {
 
   command_pipe_free(task->pipe);
   own_request_free(task->request);
+  git_task_cancel(task->git);
   free(task->phase);
   free(task->name);
   free(task->output);
@@ -243,6 +248,41 @@ struct task_result task_log(struct operation_tasks *all, const Model__Operation 
     task->log_call = bus_call(agent, NODE_CALL(READ_LOGS, read_logs, &read), LOG_TIMEOUT, &ops, task);
   else
     end_log(task, "its node is not connected");
+  return result_of(task);
+}
+
+/* ---- branches ---- */
+
+static void on_branch_head(void *arg, json_t *answer, const struct err *err) {
+  struct task *task = arg;
+  const char *error = err ? err->msg : json_text_or_null(answer, "error");
+  task->git = NULL;
+  if (err && err->code == ERR_BUSY) {
+    repeat_later(task);
+    return;
+  }
+
+  task->state = error ? TASK_FAILED : TASK_SUCCEEDED;
+  api_set_text(&task->error, error);
+  api_set_text(&task->output, json_text(answer, "commit"));
+  controller_run_within(task->controller, 0);
+}
+
+struct task_result task_branch_head(struct operation_tasks *all, const Model__Operation *operation, const Model__ServiceSpec *spec, uint64_t build) {
+  AUTO_FREE char *name = xasprintf("head after build %" PRIu64, build);
+  struct task *task = task_named(all, operation, name);
+  if (task->state != TASK_PENDING || task->git || now_of(task) < task->not_before)
+    return result_of(task);
+
+  struct err err;
+  json_t *request = build_fetch_request(all->controller->ctx, spec, NULL, &err);
+  if (request) {
+    json_object_set_new(json_object_get(request, "build"), "only_head", json_true());
+    task->git = git_task_start(all->controller->ctx->loop, request, on_branch_head, task, &err);
+  }
+
+  if (!task->git)
+    on_branch_head(task, NULL, &err);
   return result_of(task);
 }
 

@@ -32,6 +32,8 @@ struct task_result task_pipe(struct operation_tasks *all, const Model__Operation
                              const struct instance_command *load, bool took_over);
 /* Reads the last lines of an instance's log. */
 struct task_result task_log(struct operation_tasks *all, const Model__Operation *operation, const Model__Instance *instance, unsigned lines);
+/* Asks the Git host for the newest commit of [service.build]'s branch, which becomes the output. It asks again for each `build` number. */
+struct task_result task_branch_head(struct operation_tasks *all, const Model__Operation *operation, const Model__ServiceSpec *spec, uint64_t build);
 /* Deploys a service with the permissions of the operation's caller. replaces_source: the deploy requires that the source is unchanged since the
  * operation stopped it. Otherwise the service must be new. */
 struct task_result task_deploy(struct operation_tasks *all, const Model__Operation *operation, json_t *service, bool replaces_source);

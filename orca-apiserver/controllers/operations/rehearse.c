@@ -6,8 +6,12 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/quoted_output.h"
 #include "orca-apiserver/controllers/operations/database_phases.h"
+#include "orca-apiserver/deploy/build_request.h"
+#include "orca-apiserver/git/git_state.h"
+#include "orca-apiserver/git/push_rehearsal.h"
 #include "orca-apiserver/rehearsals/image_rehearsal.h"
 #include "orca-apiserver/sandboxes/sandbox.h"
+#include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/service_startup.h"
@@ -286,6 +290,34 @@ static bool awaits_removal(const struct operation_round *round) {
   return false;
 }
 
+/* The commit may have been reverted without a webhook. If the branch has moved, the build of its new head decides, because `watch` may skip it. */
+static bool confirm_branch_head(const struct operation_round *round) {
+  const Model__Build *build = image_rehearsal_last_build(round->cache, round->operation);
+  const Model__ServiceSpec *spec = build ? api_deployed_spec(round->cache, build->project, build->service) : NULL;
+  if (!spec || !spec->build || !*PB_STR(spec->build->repo))
+    return true;
+
+  const Model__Build *newest = api_build_get(round->cache, build->project, build->service, 0, NULL);
+  struct task_result head = task_branch_head(round->tasks, round->operation, spec, newest->number);
+  if (head.state == TASK_PENDING)
+    return false;
+  if (head.state != TASK_SUCCEEDED) {
+    AUTO_FREE char *reason =
+        xasprintf("the branch could not be checked for a newer commit: %s; run `orcactl build %s` to retry", head.error, round->operation->subject);
+    end_inconclusive(round, reason);
+    return false;
+  }
+  if (strcmp(head.output, PB_STR(build->commit)) == 0)
+    return true;
+
+  struct err err;
+  if (!build_request(round->writer, build->project, build->service, GIT_ACTOR, round->txn, &err)) {
+    AUTO_FREE char *reason = xasprintf(PUSH_SUPERSEDED ", and %s", err.msg);
+    operation_end(round->operation, OPERATION(CANCELLED), reason, round->now_ms);
+  }
+  return false;
+}
+
 static void finish(const struct operation_round *round) {
   Model__Operation *operation = round->operation;
   Model__RehearsalWork *work = operation->rehearsal;
@@ -295,12 +327,14 @@ static void finish(const struct operation_round *round) {
   }
 
   assert(work->n_sandboxes && work->finished == work->n_sandboxes);
-  if (awaits_removal(round))
+  if (awaits_removal(round) || image_rehearsal_awaits_build(round->cache, operation, round->now_ms))
     return;
   if (work->update && !image_rehearsal_is_current(round->cache, round->keyring, operation)) {
     enter(round, REHEARSAL_PHASE_PLAN);
     return;
   }
+  if (work->update && !confirm_branch_head(round))
+    return;
 
   struct err err;
   if (work->update && image_rehearsal_deploy(round->writer, operation, round->txn, &err) < 0) {

@@ -55,13 +55,17 @@ static int compare_watched(const json_t *request, const char *commit, json_t *an
 
 static int read_context(const json_t *request, json_t *answer, struct err *err) {
   char commit[GIT_COMMIT_MAX];
-  if (fcntl(HELPER_FIRST_FILE, F_SETFD, FD_CLOEXEC) < 0) /* of the programs that are started, only tar gets it */
+  bool only_head = json_flag(request, "only_head");
+  if (!only_head && fcntl(HELPER_FIRST_FILE, F_SETFD, FD_CLOEXEC) < 0) /* of the programs that are started, only tar gets it */
     return err_set(err, ERR_INTERNAL, "orca-git received no file for the build context: restart orca-apiserver");
   if (git_open(json_text(request, "home"), SECONDS_MAX, err) < 0)
     return -1;
   int unchanged = branch_is_at(request, json_text(request, "last"), answer, err);
   if (unchanged)
     return unchanged < 0 ? -1 : 0;
+  if (only_head)
+    return branch_fetch(request, 1, answer, commit, err);
+
   int restored = commit_pack_restore(request, HELPER_FIRST_FILE, answer, commit, err);
   if (restored < 0 || (!restored && branch_fetch(request, 1, answer, commit, err) < 0))
     return -1;

@@ -9,7 +9,7 @@
  *            {"module": {"image", "username", "password"}}: fetch a WebAssembly module from a registry
  *            {"build": {"home", "repo", "branch", "key", "known_hosts", "context", "dockerfile", "last", "fork", "submodules", "watch", "watched"}}:
  * pack the context of an image's build into descriptor 3, unless the digest of the files of "watch" is "watched". With "commit", that
- * commit is built, and descriptor 3 may already contain its pack
+ * commit is built, and descriptor 3 may already contain its pack. With "only_head", only the branch's commit is reported
  *            {"application": {...}}: read the services of an application's repository; see app_repo.h
  *            {"catalog": {...}}: read a template catalog; see catalog_repo.h
  *            {"change": {"home", "repo", "branch", "key", "known_hosts", "project", "name", "toml", "author", "message"}}: commit a changed service

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 from backups import PROGRAMS, container, in_background, read, write
 from orca import BIN, busybox_image, docker, wait_for
-from servers.git_host import Checkout, GitHost
+from servers.git_host import Checkout, GitHost, git
 from servers.registry import Registry
 
 IMAGE = f"orca-test/rehearsal-{os.getpid()}:1"
@@ -277,8 +277,6 @@ def test_a_commit_that_is_withdrawn_during_its_rehearsal_is_not_deployed(cluster
         client = in_background(c, *sync)
         wait_for(lambda: len(rehearsals(c)) > earlier, 90, every=0.2)
         push("test 1" if source == "build" else MIGRATES)
-        if source == "build":
-            c.ctl(*sync, timeout=120)
 
         said = client.communicate(timeout=200)[0]
         assert "not a valid service name" not in said
@@ -288,6 +286,31 @@ def test_a_commit_that_is_withdrawn_during_its_rehearsal_is_not_deployed(cluster
 
         wait_for(lambda: source != "infra" or c.api("GET", "/api/v1/git").json()["result"] == "deployed", 120)
         assert client.returncode == 0 and read(c, name="app") == "row\nmigrated" and len(rehearsals(c)) == earlier + 2, said
+
+
+@pytest.mark.long
+def test_a_built_image_is_deployed_only_if_its_branch_confirms_it(cluster, tmp_path):
+    def build(script, meanwhile):
+        earlier = len(rehearsals(c))
+        checkout.push({"migrate": script})
+        client = in_background(c, "build", "shop/app", "--wait")
+        wait_for(lambda: len(rehearsals(c)) > earlier, 90, every=0.2)
+        meanwhile()
+        return client.communicate(timeout=200)[0]
+
+    c = cluster
+    with GitHost() as host:
+        source = f'build = {{ repo = "{host.create("acme/shop")}", watch = ["migrate"] }}'
+        checkout = Checkout(host, "acme/shop", tmp_path / "shop")
+        shutil.copy("/bin/busybox", tmp_path / "shop")
+        checkout.push({"Dockerfile": DOCKERFILE, "migrate": "test 1"})
+        in_production(c, app("sh /migrate", "rehearse = true", source=source))
+
+        said = build(MIGRATES, lambda: checkout.push({"README": "not watched"}))
+        assert read(c, name="app") == "row\nmigrated" and c.api("GET", "/api/v1/events?since=0&kind=build.skipped").json()["events"], said
+
+        said = build("echo damaged >/data/words", lambda: git("update-ref", "-d", "refs/heads/main", cwd=checkout.bare))
+        assert "the branch could not be checked" in said and read(c, name="app") == "row\nmigrated", said
 
 
 @pytest.mark.long

@@ -239,6 +239,8 @@ static void a_newer_build_holds_the_image_and_then_decides(void **state) {
   put_second_build(w, MODEL__BUILD_STATE__BUILD_QUEUED, NULL, NULL);
   assert_null(image_rehearsal_why_obsolete(cache, operation));
   assert_true(image_rehearsal_awaits_build(cache, operation, operation->created_ms + 3600000));
+  operation_set_phase(operation, OPERATION_PHASE_CLEANUP, T0);
+  assert_true(image_rehearsal_awaits_build(cache, operation, operation->created_ms));
 
   put_second_build(w, MODEL__BUILD_STATE__BUILD_SUCCEEDED, "bb", "app:2"); /* skipped */
   assert_null(image_rehearsal_why_obsolete(cache, operation));

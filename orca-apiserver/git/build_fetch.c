@@ -1,4 +1,4 @@
-#include "orca-apiserver/controllers/builds/build_fetch.h"
+#include "orca-apiserver/git/build_fetch.h"
 
 #include <string.h>
 
