@@ -5,7 +5,6 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
-#include "common/spec/engines/connection.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/access/secrets.h"
@@ -227,8 +226,8 @@ static void note_omissions(Model__Operation *operation, const struct dependency_
 
     if (rehearsal_find_service(operation->rehearsal, scope->project, revision->name))
       service_dependencies(scope, revision->spec, note_external_server, operation);
-    else if (connection_engine(revision->spec))
-      rehearsal_add_note(operation, "the database %s/%s is not in the sandbox: if a changed service uses it, add it to `depends_on`", scope->project,
+    else if (revision->spec->n_volumes && !revision->spec->job)
+      rehearsal_add_note(operation, "%s/%s is not in the sandbox: if a changed service uses it, add it to `depends_on`", scope->project,
                          revision->name);
   }
 }

@@ -23,7 +23,7 @@ struct graph {
   bool for_verification; /* it leaves out what cannot start on a backup, and stateless services that are not declared */
   struct vertex {
     const Model__Revision *revision;
-    bool changed;
+    bool changed, is_assumed;
     uint64_t declared, used; /* its dependencies, a bit for each vertex */
   } vertices[SANDBOX_SERVICES_MAX];
   size_t count, current;
@@ -77,31 +77,6 @@ static void add_edge(void *arg, const struct dependency *dependency) {
     g->vertices[g->current].declared |= bit;
 }
 
-/* The search for dependencies reads no mounted files, volumes or images. */
-static bool may_have_unknown_database(const struct vertex *vertex) {
-  const Model__ServiceSpec *spec = vertex->revision->spec;
-  if (!vertex->changed || connection_engine(spec))
-    return false;
-
-  for (size_t i = 0; i < spec->n_mounts; i++)
-    if (*PB_STR(spec->mounts[i]->source) != '/')
-      return true;
-  return !vertex->used && (spec->n_volumes || spec->release || spec->job);
-}
-
-static void add_edges(struct graph *g) {
-  service_dependencies(g->scope, g->vertices[g->current].revision->spec, add_edge, g);
-  if (!may_have_unknown_database(&g->vertices[g->current]))
-    return;
-
-  for (size_t i = 0; i < g->scope->revisions.count; i++) {
-    const Model__Revision *other = g->scope->revisions.list[i].value;
-    const Model__Service *service = api_cache_service(g->scope->cache, g->scope->project, other->name, NULL);
-    if (service && !service->stopped && connection_engine(other->spec))
-      add_edge(g, &(struct dependency){.kind = DEPENDENCY_STATEFUL, .revision = other});
-  }
-}
-
 static bool shares_volume(const Model__ServiceSpec *a, const Model__ServiceSpec *b) {
   for (size_t i = 0; i < a->n_volumes; i++)
     if (spec_uses_volume(b, a->volumes[i]->source))
@@ -112,7 +87,66 @@ static bool shares_volume(const Model__ServiceSpec *a, const Model__ServiceSpec 
 /* Adds the dependencies of all vertices from `first` on. */
 static void expand(struct graph *g, size_t first) {
   for (g->current = first; g->current < g->count; g->current++)
-    add_edges(g);
+    service_dependencies(g->scope, g->vertices[g->current].revision->spec, add_edge, g);
+}
+
+static void note_client(void *is_client, const struct dependency *dependency) {
+  *(bool *)is_client |= dependency->kind != DEPENDENCY_EXTERNAL && !dependency->is_guess;
+}
+
+/* An unrecognized database, search index or queue has a volume, and lacks the traits of an application. */
+static bool is_data_store(const struct dependency_scope *scope, const Model__ServiceSpec *spec) {
+  if (connection_engine(spec))
+    return true;
+  if (spec->job || !spec->n_volumes || spec->n_domains || spec->release || spec->inherit)
+    return false;
+
+  bool is_client = false;
+  service_dependencies(scope, spec, note_client, &is_client);
+  return !is_client;
+}
+
+/* A changed service that resembles a data store may be an application that keeps its settings in its volume. */
+static bool may_use_data_stores(const struct graph *g, const struct vertex *vertex) {
+  const Model__ServiceSpec *spec = vertex->revision->spec;
+  if (vertex->changed)
+    return !connection_engine(spec);
+  return !spec->job && !is_data_store(g->scope, spec);
+}
+
+/* Starts the store before the clients, except those that it may need itself. */
+static void add_data_store(struct graph *g, const Model__Revision *revision, uint64_t clients) {
+  size_t first = g->count;
+  uint64_t bit = add_vertex(g, revision, false);
+  if (!bit)
+    return;
+
+  expand(g, first);
+  for (size_t i = first; i < g->count; i++)
+    g->vertices[i].is_assumed = true;
+
+  const struct vertex *store = &g->vertices[__builtin_ctzll(bit)];
+  for (size_t i = 0; i < first; i++) {
+    bool is_peer = (clients & bit) && is_data_store(g->scope, g->vertices[i].revision->spec);
+    if ((clients & BIT(i)) && !(store->used & BIT(i)) && !is_peer)
+      g->vertices[i].used |= bit;
+  }
+}
+
+/* An image, volume or mounted file can refer to any data store of the project, and the search for dependencies reads none of them. */
+static void add_data_stores(struct graph *g) {
+  uint64_t clients = 0;
+  for (size_t i = 0; i < g->count; i++)
+    if (may_use_data_stores(g, &g->vertices[i]))
+      clients |= BIT(i);
+
+  for (size_t i = 0; clients && i < g->scope->revisions.count; i++) {
+    const Model__Revision *revision = g->scope->revisions.list[i].value;
+    const Model__Service *service = api_cache_service(g->scope->cache, g->scope->project, revision->name, NULL);
+    bool is_stopped = service && service->stopped && !service->paused;
+    if (!is_stopped && has_image(revision->spec) && is_data_store(g->scope, revision->spec))
+      add_data_store(g, revision, clients);
+  }
 }
 
 /* Whether a vertex from `first` on uses an earlier one, or one of its volumes. */
@@ -168,8 +202,12 @@ static size_t next_to_start(const struct graph *g, uint64_t started) {
 /* Unchanged jobs are left out: their work is already in the data. */
 static void add_entries(struct graph *g) {
   expand(g, 0);
-  for (size_t i = 0; g->vertices[0].changed && i < g->scope->revisions.count; i++)
-    add_tested_client(g, g->scope->revisions.list[i].value);
+  if (g->vertices[0].changed) {
+    add_data_stores(g);
+    for (size_t i = 0; i < g->scope->revisions.count; i++)
+      add_tested_client(g, g->scope->revisions.list[i].value);
+    add_data_stores(g); /* for those clients */
+  }
 
   if (g->for_verification) /* the backup's service starts last */
     g->vertices[0].used = g->vertices[0].declared = UINT64_MAX;
@@ -184,7 +222,8 @@ static void add_entries(struct graph *g) {
     started |= BIT(next);
 
     if (vertex->changed || !vertex->revision->spec->job)
-      g->plan->entries[g->plan->count++] = (struct sandbox_entry){.revision = vertex->revision, .changed = vertex->changed};
+      g->plan->entries[g->plan->count++] =
+          (struct sandbox_entry){.revision = vertex->revision, .changed = vertex->changed, .is_assumed = vertex->is_assumed};
   }
 }
 
@@ -293,7 +332,7 @@ int sandbox_plan_for_services(const struct sandbox_request *request, struct sand
 
   for (struct sandbox_entry *entry = ret->entries; entry < ret->entries + ret->count; entry++)
     if (choose_data(request, entry, err) < 0)
-      return -1;
+      return entry->is_assumed ? err_context(err, "the sandbox needs every data store in the project") : -1;
 
   for (struct sandbox_entry *entry = ret->entries; entry < ret->entries + ret->count; entry++) {
     if (!entry->node)

@@ -13,6 +13,7 @@ struct sandbox_plan { /* pointers are borrowed from the cache and the scope's re
     const Model__Backup *backup;
     bool from_snapshot;            /* without this or a backup, its volumes start empty */
     bool changed;                  /* its release command runs */
+    bool is_assumed;               /* no setting refers to it, but an image or volume may */
     bool is_rewritten;             /* its database is rebuilt in the same volume */
     const char *node;              /* NULL: the sandbox's */
   } entries[SANDBOX_SERVICES_MAX]; /* in start order */

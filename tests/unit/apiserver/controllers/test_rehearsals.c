@@ -52,9 +52,9 @@ static void expect_rehearsal(struct world *w, const char *text, const char *cons
 static void only_data_in_the_project_can_be_rehearsed(void **state) {
   static const char *const cases[][2] = {
       {"env.URL = 'postgres://u:p@db.shop:5432/app'", "starts db web"},
-      {"env.DATABASE_URL = 'sqlite://files/app'", "starts web"},
-      {"env = { SMTP_HOST = 'mail.example.com', GEO_DB = 'https://example.com/a' }", "starts web"},
-      {"env.REDIS_URL = 'redis://localhost'", "starts web"},
+      {"env.DATABASE_URL = 'sqlite://files/app'", "starts db web"},
+      {"env = { SMTP_HOST = 'mail.example.com', GEO_DB = 'https://example.com/a' }", "starts db web"},
+      {"env.REDIS_URL = 'redis://localhost'", "starts db web"},
       {"depends_on = ['bank/ledger']", "bank/ledger is outside the project"},
       {"internal = true\nenv.API = 'http://ledger.bank'", "a service outside the project (API)"},
       {"env = { A = 'postgres://db/app', B = 'postgres://db.example.com/app' }", "a database outside the project (B)"},
@@ -91,7 +91,7 @@ static void unchanged_clients_with_a_smoke_test_start_last(void **state) {
 
 static void declared_dependencies_decide_in_a_cycle(void **state) {
   expect_rehearsal(*state, SERVICE("api") "env.URL = 'http://front'\n" SERVICE("front") "depends_on = ['api']\n",
-                   (const char *const[]){"front", NULL}, "starts api front");
+                   (const char *const[]){"front", NULL}, "starts db api front");
 }
 
 static int post(struct world *w, const char *path, const char *body, const char *rehearsal) {
@@ -165,11 +165,20 @@ static void the_key_covers_dependencies_and_a_failed_image_is_not_repeated(void 
   assert_false(image_rehearsal_blocks(&w->api.cache, db, "app:3", tomorrow));
 }
 
-static void a_service_that_may_name_its_database_in_a_file_gets_it(void **state) {
+static void every_data_store_is_in_the_sandbox(void **state) {
   const char *const web[] = {"web", NULL};
   put_services(*state, "shop", "[[service]]\nname = 'sql'\nimage = 'postgres:17'\nvolumes = ['sql:/var/lib/postgresql/data']\n");
-  expect_rehearsal(*state, SERVICE("web"), web, "starts web");
-  expect_rehearsal(*state, SERVICE("web") "volumes = ['config:/config']\n", web, "starts sql web");
+  put_services(*state, "shop", SERVICE("blog") "volumes = ['blog:/data']\ndepends_on = ['sql']\n");
+
+  expect_rehearsal(*state, SERVICE("web"), web, "starts db sql web");
+  expect_rehearsal(*state, SERVICE("web") "volumes = ['config:/config']\n", web, "starts db sql web");
+  expect_rehearsal(*state, SERVICE("web") "depends_on = ['db']\nrelease.command = ['migrate']\n", web, "starts db sql web");
+  expect_rehearsal(*state, SERVICE("web") "depends_on = ['api']\n" SERVICE("api"), web, "starts db sql api web");
+  expect_rehearsal(*state, SERVICE("web"), (const char *const[]){"web", "db", NULL}, "starts sql db web");
+
+  expect_rehearsal(*state, SERVICE("search") "volumes = ['index:/data']\nidentity = true\nreplicas = 3\n", web,
+                   "every data store in the project: search has several members");
+  expect_rehearsal(*state, SERVICE("web"), (const char *const[]){"sql", NULL}, "starts sql");
 }
 
 static void put_web_build(struct world *w, const char *sources) {
@@ -262,7 +271,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(declared_dependencies_decide_in_a_cycle, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_deploy_must_match_its_rehearsal, setup, world_teardown),
       cmocka_unit_test_setup_teardown(the_key_covers_dependencies_and_a_failed_image_is_not_repeated, setup, world_teardown),
-      cmocka_unit_test_setup_teardown(a_service_that_may_name_its_database_in_a_file_gets_it, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(every_data_store_is_in_the_sandbox, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_first_build_must_pass_in_a_running_project, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_mistyped_volume_cannot_pass, setup, world_teardown),
       cmocka_unit_test_setup_teardown(unchanged_clients_with_a_smoke_test_start_last, setup, world_teardown),
