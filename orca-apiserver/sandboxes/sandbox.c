@@ -19,6 +19,7 @@
 #define DUMP_GROWTH 3u    /* the dump, the loaded tables with their indexes, and the write-ahead log */
 #define REWRITE_GROWTH 2u /* a second copy of the tables, and a dump or log of them */
 #define ID_LEN 10
+#define AWAITS_TURN "another sandbox is " /* starts Sandbox.waiting */
 
 const Model__Project *sandbox_get(const struct api_cache *cache, const char *name) {
   const Model__Project *project = api_record(cache, API_PROJECTS, name, NULL);
@@ -66,8 +67,8 @@ const Model__ServiceSpec *sandbox_spec_of(const struct api_cache *cache, const c
   return api_spec(cache, sandbox, name, SANDBOX_REVISION);
 }
 
-static bool occupies(const struct api_cache *cache, const Model__Sandbox *sandbox, const char *node) {
-  for (size_t i = 0; sandbox->phase != MODEL__SANDBOX_PHASE__SANDBOX_QUEUED && i < sandbox->n_services; i++) {
+static bool needs_node(const struct api_cache *cache, const Model__Sandbox *sandbox, const char *node) {
+  for (size_t i = 0; i < sandbox->n_services; i++) {
     const char *own = sandbox_node_of(sandbox, sandbox->services[i]);
     if (!node_is_gone(cache, own) && nodes_may_share_docker(cache, own, node))
       return true;
@@ -75,13 +76,37 @@ static bool occupies(const struct api_cache *cache, const Model__Sandbox *sandbo
   return false;
 }
 
-bool sandbox_is_on(const struct api_cache *cache, const char *node) {
-  struct api_records all = api_records_of_sandboxes(cache, API_PROJECTS);
+bool sandbox_is_due(const struct api_cache *cache, const Model__Project *project) {
+  const Model__Operation *owner = api_record(cache, API_OPERATIONS, PB_STR(project->sandbox->operation), NULL);
+  const Model__RehearsalWork *work = owner ? owner->rehearsal : NULL;
+  return !work || (work->finished < work->n_sandboxes && strcmp(work->sandboxes[work->finished], project->name) == 0);
+}
 
-  for (const Model__Project *other; (other = api_next(&all));)
-    if (other->sandbox && occupies(cache, other->sandbox, node))
-      return true;
-  return false;
+/* A sandbox that waits for its own project's deploy or volumes lets others pass. */
+static bool is_ahead(const struct api_cache *cache, const Model__Project *other, const Model__Project *own) {
+  const char *waiting = other->sandbox->waiting;
+  if (!sandbox_is_due(cache, other) || (waiting && strncmp(waiting, AWAITS_TURN, strlen(AWAITS_TURN)) != 0))
+    return false;
+
+  if (!own)
+    return true;
+  if (other->created_ms != own->created_ms)
+    return other->created_ms < own->created_ms;
+  return strcmp(other->name, own->name) < 0;
+}
+
+int sandbox_check_turn(const struct api_cache *cache, const Model__Project *own, const char *node, struct err *err) {
+  struct api_records all = api_records_of_sandboxes(cache, API_PROJECTS);
+  bool is_behind = false;
+
+  for (const Model__Project *other; (other = api_next(&all));) {
+    if (!other->sandbox || !needs_node(cache, other->sandbox, node))
+      continue;
+    if (other->sandbox->phase != MODEL__SANDBOX_PHASE__SANDBOX_QUEUED)
+      return err_set(err, ERR_BUSY, AWAITS_TURN "running on %s", node);
+    is_behind |= is_ahead(cache, other, own);
+  }
+  return is_behind ? err_set(err, ERR_BUSY, AWAITS_TURN "ahead in the queue for %s", node) : 0;
 }
 
 static int check_disk_space(const Model__NodeStatus *node, const struct sandbox_plan *plan, struct err *err) {
@@ -257,7 +282,7 @@ static int put_new(struct record_writer *writer, const struct sandbox_plan *plan
 
 int sandbox_create(struct record_writer *writer, const struct sandbox_plan *plan, const char *owner, const char *node, struct storec_txn *txn,
                    char ret_name[64], struct err *err) {
-  assert(plan->count && !sandbox_is_on(writer->cache, node));
+  assert(plan->count && sandbox_check_turn(writer->cache, NULL, node, err) == 0);
   if (check_plan(writer->cache, plan, node, FEATURE_LEVEL_RECOVERY, err) < 0)
     return -1;
 

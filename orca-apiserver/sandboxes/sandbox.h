@@ -20,10 +20,13 @@
 
 /* Whether a sandbox can run on the node. */
 int sandbox_check_node(const struct api_cache *cache, const char *node, struct err *err);
-/* A node runs one sandbox at a time, which bounds the memory and disk space that production loses. */
-bool sandbox_is_on(const struct api_cache *cache, const char *node);
+/* A node runs one sandbox at a time, which bounds the memory and disk space that production loses. The oldest queued sandbox goes first. Fails with
+ * ERR_BUSY until it is the turn of `own`, which is NULL for a sandbox that does not exist yet. */
+int sandbox_check_turn(const struct api_cache *cache, const Model__Project *own, const char *node, struct err *err);
+/* A rehearsal uses its sandboxes in turn, so a later one must not occupy a node first. */
+bool sandbox_is_due(const struct api_cache *cache, const Model__Project *project);
 
-/* Adds a new sandbox to the transaction, and returns its name. The node must not have one. */
+/* Adds a new sandbox to the transaction, and returns its name. sandbox_check_turn() must have succeeded. */
 int sandbox_create(struct record_writer *writer, const struct sandbox_plan *plan, const char *owner, const char *node, struct storec_txn *txn,
                    char ret_name[64], struct err *err);
 

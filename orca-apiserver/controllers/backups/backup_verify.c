@@ -88,8 +88,8 @@ static bool create_sandbox(const struct verification *v, struct backup_run *run,
   struct err err;
   if (!backup_node_may_read(v->ctx->cache, v->record, node))
     return finish_with_note(v, "no node that has access to the backup can run the project now");
-  if (sandbox_is_on(v->ctx->cache, node)) {
-    snprintf(run->step, sizeof run->step, "waiting: another sandbox is running on %s", node);
+  if (sandbox_check_turn(v->ctx->cache, NULL, node, &err) < 0) {
+    snprintf(run->step, sizeof run->step, "waiting: %.110s", err.msg);
     return false;
   }
   if (sandbox_plan_for_backup(v->ctx->cache, v->ctx->keyring, v->record, &plan, &err) < 0)

@@ -100,8 +100,8 @@ static int check_memory(const struct step *s, const Model__Sandbox *sandbox, con
 static int check_nodes(const struct step *s, const Model__Sandbox *sandbox, struct err *err) {
   for (size_t i = 0; i < sandbox->n_services; i++) {
     const char *node = sandbox_node_of(sandbox, sandbox->services[i]);
-    if (sandbox_is_on(s->ctx->cache, node))
-      return err_set(err, ERR_BUSY, "another sandbox is running on %s", node);
+    if (sandbox_check_turn(s->ctx->cache, s->project, node, err) < 0)
+      return -1;
     if (sandbox_check_node(s->ctx->cache, node, err) < 0 || check_memory(s, sandbox, node, err) < 0)
       return -1;
   }
@@ -144,13 +144,6 @@ static int check_no_migration(const struct step *s, struct err *err) {
 
 /* ---- the phases ---- */
 
-/* A rehearsal uses its sandboxes in turn, so a later one must not occupy a node first. */
-static bool is_due(const struct step *s) {
-  const Model__Operation *owner = api_record(s->ctx->cache, API_OPERATIONS, PB_STR(s->sandbox->operation), NULL);
-  const Model__RehearsalWork *work = owner ? owner->rehearsal : NULL;
-  return !work || (work->finished < work->n_sandboxes && strcmp(work->sandboxes[work->finished], s->project->name) == 0);
-}
-
 static int leave_queue(const struct step *s, Model__Sandbox *changed, struct err *err) {
   struct volume_snapshot_sources sources = {0};
   for (size_t i = 0; i < changed->n_services; i++)
@@ -173,7 +166,7 @@ static int leave_queue(const struct step *s, Model__Sandbox *changed, struct err
 }
 
 void sandbox_advance_queue(const struct step *s) {
-  if (!is_due(s))
+  if (!sandbox_is_due(s->ctx->cache, s->project))
     return;
 
   AUTO_PB Model__Sandbox *changed = api_copy_or_new(s->sandbox, &model__sandbox__descriptor);

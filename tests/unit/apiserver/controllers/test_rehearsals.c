@@ -5,6 +5,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/deploy/built_image.h"
 #include "orca-apiserver/rehearsals/image_rehearsal.h"
+#include "orca-apiserver/sandboxes/sandbox.h"
 
 #define SERVICE(name) "[[service]]\nname = '" name "'\nimage = 'app:1'\n"
 #define WEB(image) "{\"services\":[{\"name\":\"web\",\"project\":\"shop\",\"image\":\"" image "\",\"depends_on\":[\"db\"]}]}"
@@ -263,8 +264,43 @@ static void a_newer_build_holds_the_image_and_then_decides(void **state) {
   assert_non_null(image_rehearsal_why_obsolete(cache, operation));
 }
 
+static const Model__Project *put_queued(struct world *w, const char *name, int64_t created_ms, const char *waiting) {
+  Model__SandboxService service = MODEL__SANDBOX_SERVICE__INIT, *services[] = {&service};
+  Model__Sandbox sandbox = MODEL__SANDBOX__INIT;
+  sandbox.node = TEXT("n1");
+  sandbox.services = services;
+  sandbox.n_services = 1;
+  sandbox.waiting = TEXT(waiting);
+  PB_SET(&sandbox, phase, MODEL__SANDBOX_PHASE__SANDBOX_QUEUED);
+
+  Model__Project project = MODEL__PROJECT__INIT;
+  project.name = TEXT(name);
+  PB_SET(&project, created_ms, created_ms);
+
+  struct storec_txn *txn = storec_txn_new();
+  sandbox_put(&w->api.cache, &project, &sandbox, txn);
+  commit(w, txn);
+  return sandbox_get(&w->api.cache, name);
+}
+
+static void sandboxes_start_in_order(void **state) {
+  struct world *w = *state;
+  const struct api_cache *cache = &w->api.cache;
+  const Model__Project *older = put_queued(w, SANDBOX_PREFIX "z", T0, NULL), *newer = put_queued(w, SANDBOX_PREFIX "a", T0 + 1, NULL);
+  struct err err;
+  assert_int_equal(sandbox_check_turn(cache, older, "n1", &err), 0);
+  assert_int_equal(sandbox_check_turn(cache, NULL, "n1", &err), -1);
+  assert_int_equal(sandbox_check_turn(cache, newer, "n1", &err), -1);
+
+  put_queued(w, SANDBOX_PREFIX "z", T0, err.msg);
+  assert_int_equal(sandbox_check_turn(cache, newer, "n1", &err), -1);
+  put_queued(w, SANDBOX_PREFIX "z", T0, "shop/web is being deployed");
+  assert_int_equal(sandbox_check_turn(cache, newer, "n1", &err), 0);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test_setup_teardown(sandboxes_start_in_order, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_newer_build_holds_the_image_and_then_decides, setup, world_teardown),
       cmocka_unit_test_setup_teardown(only_data_in_the_project_can_be_rehearsed, setup, world_teardown),
       cmocka_unit_test_setup_teardown(migrations_run_before_other_clients, setup, world_teardown),
