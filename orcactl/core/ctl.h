@@ -111,9 +111,9 @@ void ctl_print_done(struct ctl *ctl, const char *key, json_t *what);
 int ctl_print_json_line(const struct ctl *ctl, const json_t *json);
 /* Sets the message that Ctrl-C prints before orcactl ends, about what continues in the cluster. Only the first call has an effect. */
 void ctl_set_interrupt_note(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
-/* Sets a function for the first Ctrl-C or SIGTERM, which runs outside the signal handler while a stream is read. The second one ends orcactl. */
+/* Replaces the note with a callback for the first Ctrl-C or SIGTERM. The second signal ends orcactl. NULL restores the default actions. */
 void ctl_on_interrupt(struct ctl *ctl, void (*call)(void *arg), void *arg);
-/* Call it while waiting in a stream: runs the function above if a signal has arrived. */
+/* Call it while streaming or polling: runs the function above if a signal has arrived. */
 void ctl_check_interrupt(struct ctl *ctl);
 /* Whether the reader of stdout, a pipe or socket, has closed it. */
 bool ctl_stdout_closed(void);

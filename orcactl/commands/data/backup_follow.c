@@ -41,10 +41,13 @@ void backup_pause(void) {
 }
 
 int backup_get(struct ctl *ctl, const char *path, json_t **ret, struct err *err) {
-  for (; api_call(ctl, "GET", path, NULL, ret, err) < 0; backup_pause())
+  for (;; backup_pause()) {
+    ctl_check_interrupt(ctl);
+    if (api_call(ctl, "GET", path, NULL, ret, err) == 0)
+      return 0;
     if (!ctl->unreachable && err->code != ERR_UNAVAILABLE && err->code != ERR_NO_LEADER)
       return -1;
-  return 0;
+  }
 }
 
 struct progress {

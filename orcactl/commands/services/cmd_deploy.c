@@ -423,7 +423,6 @@ static int send_credentials(struct ctl *ctl, const struct spec_set *set, const j
 
 static int rehearse(struct deploy *d, const struct spec_set *set, json_t *body) {
   infra_choose_secrets(d->ctl, set, body);
-  ctl_set_interrupt_note("the deploy continues only if it had started after its rehearsal: see `orcactl operations list`");
   int rc = deploy_rehearse(d->ctl, set, body, &d->rehearsal);
 
   if (rc != CTL_OK && d->rehearsal && d->ctl->output == CTL_JSON) {

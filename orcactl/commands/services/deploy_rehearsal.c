@@ -1,5 +1,7 @@
 #include "orcactl/commands/services/deploy_rehearsal.h"
 
+#include <signal.h>
+
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/json.h"
@@ -27,6 +29,43 @@ static int follow(struct ctl *ctl, const char *id, json_t **ret) {
   return CTL_FAILED;
 }
 
+struct own_rehearsal {
+  struct ctl *ctl;
+  json_t *started; /* the response to its request */
+  bool is_running;
+};
+
+/* Only this process would use the result, and the sandbox delays other rehearsals. */
+static void cancel_and_exit(void *arg) {
+  const struct own_rehearsal *own = arg;
+  const char *id = json_text(own->started, "id");
+  signal(SIGINT, SIG_DFL);
+  fputc('\n', stderr);
+
+  struct err err;
+  if (own->is_running && operation_request(own->ctl, id, "/cancel", &err) < 0)
+    view_say(stderr, "Failed to cancel the rehearsal: %s. If it is still running, run `orcactl operations cancel %s`.", err.msg, id);
+  else if (own->is_running)
+    view_say(stderr, "The rehearsal was cancelled.");
+
+  view_say(stderr, "Nothing was deployed.");
+  raise(SIGINT);
+}
+
+static int await_result(struct own_rehearsal *own, json_t **ret) {
+  if (json_object_get(own->started, "rehearsal")) {
+    own->is_running = true;
+    int rc = follow(own->ctl, json_text(own->started, "id"), ret);
+    own->is_running = false;
+    return rc;
+  }
+
+  if (own->ctl->output != CTL_JSON)
+    puts("Nothing to rehearse: this deploy starts no new revision.");
+  *ret = json_incref(own->started);
+  return CTL_OK;
+}
+
 int deploy_rehearse(struct ctl *ctl, const struct spec_set *set, json_t *body, json_t **ret) {
   struct err err;
   AUTO_JSON json_t *encrypted = encrypted_files_read(ctl, set, &err);
@@ -39,16 +78,14 @@ int deploy_rehearse(struct ctl *ctl, const struct spec_set *set, json_t *body, j
   char deploy[INFRA_PATH_MAX];
   infra_deploy_path(ctl, "synced=true", deploy);
   AUTO_FREE char *path = xasprintf("/api/v1/rehearsals%s", strchr(deploy, '?'));
-  AUTO_JSON json_t *started = NULL;
-  if (operation_start(ctl, path, request, &started, &err) < 0)
-    return infra_refused(ctl, set, &err);
-  if (json_object_get(started, "rehearsal"))
-    return follow(ctl, json_text(started, "id"), ret);
 
-  if (ctl->output != CTL_JSON)
-    puts("Nothing to rehearse: this deploy starts no new revision.");
-  *ret = TAKE(started);
-  return CTL_OK;
+  struct own_rehearsal own = {.ctl = ctl};
+  ctl_on_interrupt(ctl, cancel_and_exit, &own);
+  int rc = operation_start(ctl, path, request, &own.started, &err) < 0 ? infra_refused(ctl, set, &err) : await_result(&own, ret);
+  ctl_on_interrupt(ctl, NULL, NULL);
+
+  json_decref(own.started);
+  return rc;
 }
 
 int image_rehearsal_wait(struct ctl *ctl, const char *image) {

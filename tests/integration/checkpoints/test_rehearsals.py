@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
 
 import pytest
@@ -187,6 +188,24 @@ def test_it_survives_killed_daemons_and_a_cancellation_cleans_up(cluster):
     said = client.communicate(timeout=200)[0]
     assert client.returncode == 0 and read(c, name="app") == "row\nmigrated", said
     wait_until_clean(c)
+
+
+@pytest.mark.long
+def test_an_interrupted_client_cancels_its_rehearsal(cluster):
+    c = cluster
+    in_production(c, app())
+    c.write("shop", app("sleep 9999"))
+
+    for verb, number in (("deploy", signal.SIGINT), ("plan", signal.SIGTERM)):
+        client = in_background(c, "-C", str(c.infra), verb, "--rehearse")
+        wait_for(lambda: [one for one in rehearsals(c) if one["state"] == "running"], 60, every=0.2)
+        client.send_signal(number)
+
+        assert "The rehearsal was cancelled.\nNothing was deployed." in client.communicate(timeout=60)[0] and client.returncode < 0
+        wait_for(lambda: rehearsals(c)[-1]["state"] == "cancelled", 60)
+
+    wait_until_clean(c)
+    assert len(c.service("app")["revisions"]) == 1
 
 
 @pytest.mark.long
