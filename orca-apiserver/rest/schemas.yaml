@@ -2677,6 +2677,7 @@ schemas:
       fetch_error: {type: string}
       busy: {type: boolean}
       services: *strings
+      rolled_back: *strings
 
   GitKey:
     type: object

@@ -8,6 +8,7 @@
 #include "orca-apiserver/controllers/git/infra_task.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/push_changes.h"
+#include "orca-apiserver/git/push_revisions.h"
 #include "orca-apiserver/state/records.h"
 
 void infra_report_status(struct infra_sync *s, const char *state, const char *text) {
@@ -69,8 +70,10 @@ void infra_store_result(struct infra_sync *s, const char *result, const json_t *
   Model__GitState *state = infra_edit_commit(s, result, services);
   snprintf(kind, sizeof kind, "git.%s", result);
   text_format_elided(message, sizeof message, "commit %.*s (%.100s)%s%s", INFRA_SHORT_COMMIT, s->commit, s->subject, *text ? ": " : "", text);
-  if (s->stays)
+  if (s->stays) {
+    push_add_revisions(s->ctx->cache, git_state(s->ctx->cache, NULL), s->hashes);
     push_remember(state, s->hashes);
+  }
   s->stays = false;
   api_set_text(&state->message, text);
   api_set_text(&state->fetch_error, "");

@@ -3,9 +3,12 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/json.h"
 #include "orca-apiserver/controllers/git/infra_sync.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_state.h"
+#include "orca-apiserver/git/push_revisions.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
@@ -24,6 +27,10 @@ static void state_json(const struct api *api, struct api_json *json) {
   api_json_str(json, "fetch_error", PB_STR(state->fetch_error));
   api_json_bool(json, "busy", infra_sync_is_busy(&api->controllers));
   api_json_strings(json, "services", state->services, state->n_services);
+
+  AUTO_JSON json_t *rolled_back = push_rolled_back(&api->cache, state);
+  AUTO_FREE char *text = allocated(json_dumps(rolled_back, JSON_COMPACT));
+  api_json_raw(json, "rolled_back", text);
 }
 
 void api_get_git(struct api_request *r) {

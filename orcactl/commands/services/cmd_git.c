@@ -17,6 +17,21 @@
 #define LOOK_EVERY_NS 300000000
 #define WAIT_SECS 900 /* a rollout's own timeouts end it before */
 
+static void print_result(const json_t *state) {
+  const char *result = json_text(state, "result");
+  const json_t *rolled_back = json_object_get(state, "rolled_back");
+  if (strcmp(result, "deployed") != 0 || !json_array_size(rolled_back)) {
+    view_line("Result", *result ? result : "not deployed yet");
+    return;
+  }
+
+  view_line("Result", "rolled back");
+  json_each(id, rolled_back) {
+    AUTO_FREE char *cause = xasprintf("%s runs an earlier revision until a push changes it, or you run `orcactl git deploy`", json_as_text(id));
+    view_line("Cause", cause);
+  }
+}
+
 static int print_state(struct ctl *ctl, const json_t *state) {
   const char *result = json_text(state, "result");
   bool bad = strcmp(result, "failed") == 0 || strcmp(result, "held") == 0 || *json_text(state, "fetch_error");
@@ -32,7 +47,7 @@ static int print_state(struct ctl *ctl, const json_t *state) {
   view_line("Branch", json_text(state, "branch"));
   view_line("Commit", json_text(state, "commit"));
   view_line("Subject", json_text(state, "subject"));
-  view_line("Result", *result ? result : "not deployed yet");
+  print_result(state);
   view_line("Cause", json_text(state, "message"));
   view_line("Time", WHEN(json_text(state, "time")));
   view_line("Fetch error", json_text(state, "fetch_error"));

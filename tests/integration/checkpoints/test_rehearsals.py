@@ -213,7 +213,7 @@ def test_a_push_to_the_infra_repository_sets_no_secret_before_it_has_passed(clus
     def push(release):
         (tmp_path / "recipients").write_text(c.ctl("git", "key").stdout)
         file = subprocess.run(["age", "-a", "-R", tmp_path / "recipients"], input='KEY = "new-value"\n', text=True, check=True, capture_output=True).stdout
-        commit = checkout.push({"cluster.toml": settings, "services/shop/service.toml": app(release, "rehearse = true", secret),
+        commit = checkout.push({"cluster.toml": settings, "services/shop/service.toml": app(release, "rehearse = true\ncheckpoint = true", secret),
                                 "services/shop/secrets.enc.toml": file})
         if not rehearsals(c):
             (c.infra / "cluster.toml").write_text(settings)
@@ -234,6 +234,11 @@ def test_a_push_to_the_infra_repository_sets_no_secret_before_it_has_passed(clus
 
         assert push(f"test $KEY = new-value && {MIGRATES}")["result"] == "deployed"
         assert read(c, name="app") == "row\nmigrated" and len(rehearsals(c)) == 2
+
+        assert "rolled back" not in c.ctl("git", "status").stdout
+        c.ctl("rollback", "shop/app", "--with-data", "--yes", timeout=120)
+        status = c.ctl("git", "status").stdout
+        assert "rolled back" in status and "shop/app runs an earlier revision" in status and "deployed" not in status, status
 
 
 @pytest.mark.long

@@ -2,8 +2,11 @@
 #include "tests/unit/apiserver/controllers/backup_world.h"
 
 #include "common/cleanup.h"
+#include "common/json.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/deploy/built_image.h"
+#include "orca-apiserver/git/push_changes.h"
+#include "orca-apiserver/git/push_revisions.h"
 #include "orca-apiserver/rehearsals/image_rehearsal.h"
 #include "orca-apiserver/sandboxes/sandbox.h"
 
@@ -298,8 +301,42 @@ static void sandboxes_start_in_order(void **state) {
   assert_int_equal(sandbox_check_turn(cache, newer, "n1", &err), 0);
 }
 
+static void record_push(struct world *w, Model__GitState *git, bool includes_db) {
+  char *ids[] = {TEXT("shop/db")};
+  Model__GitState deploying = *git;
+  deploying.services = deploying.unchanged = ids;
+  deploying.n_services = 1;
+  deploying.n_unchanged = !includes_db;
+
+  AUTO_JSON json_t *parts = json_pack("{s:s}", "shop/db", "hash");
+  push_add_revisions(&w->api.cache, &deploying, parts);
+  push_remember(git, parts);
+}
+
+static size_t count_rolled_back(struct world *w, const Model__GitState *git) {
+  AUTO_JSON json_t *ids = push_rolled_back(&w->api.cache, git);
+  return json_array_size(ids);
+}
+
+static void a_rollback_is_reported_until_a_push_includes_the_service(void **state) {
+  struct world *w = *state;
+  AUTO_PB Model__GitState *git = pb_new(&model__git_state__descriptor);
+  put_service(w, "shop", "db", 2, 2);
+  record_push(w, git, true);
+  assert_int_equal(count_rolled_back(w, git), 0);
+
+  put_service(w, "shop", "db", 1, 1);
+  assert_int_equal(count_rolled_back(w, git), 1);
+  record_push(w, git, false);
+  assert_int_equal(count_rolled_back(w, git), 1);
+
+  record_push(w, git, true); /* a revert, which creates no revision */
+  assert_int_equal(count_rolled_back(w, git), 0);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test_setup_teardown(a_rollback_is_reported_until_a_push_includes_the_service, setup, world_teardown),
       cmocka_unit_test_setup_teardown(sandboxes_start_in_order, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_newer_build_holds_the_image_and_then_decides, setup, world_teardown),
       cmocka_unit_test_setup_teardown(only_data_in_the_project_can_be_rehearsed, setup, world_teardown),

@@ -1,0 +1,15 @@
+/* Detects rollbacks of what the infra repository has deployed. GitState.deployed has the revision that each service and job got from the last push
+ * that included it, under the key "revision PROJECT/NAME". Threads: pure functions. */
+#ifndef ORCA_APISERVER_GIT_PUSH_REVISIONS_H
+#define ORCA_APISERVER_GIT_PUSH_REVISIONS_H
+
+#include <jansson.h>
+
+#include "orca-apiserver/state/cache.h"
+
+/* Adds the revisions to the parts for push_remember(), at the end of a deploy. state: the record during that deploy; may be NULL. */
+void push_add_revisions(const struct api_cache *cache, const Model__GitState *state, json_t *parts);
+/* Returns a new array of "PROJECT/NAME": the services and jobs that have returned to an earlier revision. */
+json_t *push_rolled_back(const struct api_cache *cache, const Model__GitState *state);
+
+#endif
