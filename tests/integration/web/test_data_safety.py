@@ -5,6 +5,7 @@ import pytest
 from backups import local, settings
 from docker_images.package_image import package_image
 from orca import docker, wait_for
+from servers.git_host import Checkout, GitHost
 from web_page import axe_findings, go, log_in, token_of, write_in_editor
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
@@ -165,3 +166,20 @@ def test_an_admin_enables_previews_with_data(b, c, tmp_path):
     b.sees("Masked, from", timeout=120)
     assert sql(c, "try", "select distinct name from people") == ["masked"]
     check_page(b, tmp_path, "previews")
+
+
+def test_a_commit_does_not_claim_the_rehearsal(b, c, tmp_path):
+    """Last in this file, because the cluster keeps the repository."""
+    with GitHost() as host:
+        url = host.create("acme/infra")
+        Checkout(host, "acme/infra", tmp_path / "infra").push({"cluster.toml": f'[git]\nrepo = "{url}"\n', "services/wiki/service.toml": service()})
+        assert c.api("POST", "/api/v1/deploy", {"services": [], "cluster": {"git": {"repo": url}}}).status == 200
+        wait_for(lambda: c.api("GET", "/api/v1/git").json()["result"] == "deployed", 90)
+        log_in(b, c.token())
+        go(b, "deploy/wiki/app")
+
+        plan(b, service("create table pages (title)"))
+        b.click("Rehearse")
+        b.sees("The rehearsal passed", "This rehearsal does not cover a commit", timeout=120)
+        b.click("Commit and deploy without this rehearsal")
+        b.sees("Deployed", "This deploy did not use rehearsal-", timeout=120)

@@ -122,6 +122,7 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
   }
   const hasChanges = planned !== undefined && planned.plan.changes.length > 0;
   const mayStart = hasChanges && planned.way !== "none" && may("deployer") && !rehearsal.isRunning;
+  const commitTitle = rehearsal.passed ? "Commit and deploy without this rehearsal" : "Commit and deploy";
   const showsFiles = !hideFiles && !planned?.hasNoFile;
   return (
     <div class="stack review">
@@ -139,7 +140,7 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
         {onCancel && <button type="button" onClick={onCancel}>{cancelTitle}</button>}
         {hasChanges && rehearsal.button}
         {mayStart && planned.way === "add" && <button type="button" onClick={() => { start(planned, "deploy"); }}>Deploy without a commit</button>}
-        {mayStart && <button type="button" class={rehearsal.isRejected ? "danger" : "primary"} onClick={() => { start(planned, planned.way); }}>{planned.way === "deploy" ? "Deploy" : "Commit and deploy"}{rehearsal.isRejected && " anyway"}</button>}
+        {mayStart && <button type="button" class={rehearsal.isRejected ? "danger" : "primary"} onClick={() => { start(planned, planned.way); }}>{planned.way === "deploy" ? "Deploy" : commitTitle}{rehearsal.isRejected && " anyway"}</button>}
       </div>
     </div>
   );

@@ -191,7 +191,8 @@ export async function carryOut(run: Run, way: Way): Promise<Result> {
     followDeploy(run, id).finally(() => { isOver = true; }),
     ...builtServices(run.planned).map((service) => watchBuild(run, service, record, () => isOver)),
   ]);
-  return result;
+  if (way === "deploy" || !run.rehearsal) return result;
+  return { ...result, notes: [...result.notes, `This deploy did not use ${run.rehearsal}, so its images may differ.`] };
 }
 
 /** The services that have not come up, and that are built from a repository. */

@@ -42,7 +42,11 @@ export function useRehearsal(planned: Planned | undefined, onError: (error: unkn
     <>
       {id === NOTHING && <Notice title="Nothing to rehearse">This change starts no containers.</Notice>}
       {at && <Loaded of={live}>{(operation) => operation.rehearsal && <RehearsalReport operation={operation} rehearsal={operation.rehearsal} />}</Loaded>}
-      {result === "passed" && planned?.way !== "deploy" && <Notice>A commit is deployed like any push, so it gets other images if their tags have moved since the rehearsal.</Notice>}
+      {result === "passed" && planned?.way !== "deploy" && (
+        <Notice tone="warning" title="This rehearsal does not cover a commit">
+          A commit deploys the whole branch and resolves image tags again. To deploy only rehearsed images, enable automatic rehearsals under Deploy safety in the service's settings.
+        </Notice>
+      )}
     </>
   );
   return { passed: result === "passed" ? id : undefined, isRunning: result === "running", isRejected: result === "failed" || result === "could_not_rehearse", report, button };
