@@ -216,7 +216,20 @@ static const char *find_deleted(const struct api_cache *cache, const Model__Repo
   return NULL;
 }
 
-/* Returns a service that no longer has the image of the deployed commit, or NULL. */
+/* A commit can change a release command or other settings, and keep the image. */
+static const char *find_earlier_revision(const struct api_cache *cache, const Model__RepositoryStatus *status) {
+  const Model__Deploy *deploy = api_record(cache, API_DEPLOYS, PB_STR(status->deploy), NULL);
+
+  for (size_t i = 0; deploy && i < deploy->n_services; i++) {
+    const Model__DeployedService *entry = deploy->services[i];
+    const Model__Service *service = api_cache_service(cache, entry->project, entry->name, NULL);
+    if (service && service->created_ms == entry->created_ms && service->revision < entry->revision)
+      return service->name;
+  }
+  return NULL;
+}
+
+/* Returns a service that no longer has the image or revision of the deployed commit, or NULL. */
 static const char *find_rolled_back(const struct api_cache *cache, const Model__RepositoryLink *link) {
   const Model__RepositoryStatus *status = repository_status(link);
   for (size_t i = 0; i < status->n_images; i++) {
@@ -224,7 +237,7 @@ static const char *find_rolled_back(const struct api_cache *cache, const Model__
     if (spec && *PB_STR(status->images[i]->value) && strcmp(PB_STR(spec->image), PB_STR(status->images[i]->value)) != 0)
       return status->images[i]->key;
   }
-  return NULL;
+  return find_earlier_revision(cache, status);
 }
 
 /* Returns a service whose promotion the link's commit waits for, or NULL. */
@@ -280,7 +293,8 @@ static void state_json(const struct api_cache *cache, const Model__RepositoryLin
   }
 
   char message[REPOSITORY_MESSAGE_MAX];
-  text_format_elided(message, sizeof message, "%s runs another image until the next push or `orcactl repo sync -p %s`", rolled_back, link->project);
+  text_format_elided(message, sizeof message, "%s runs another revision until the next push or `orcactl repo sync -p %s`", rolled_back,
+                     link->project);
   api_json_str(json, "state", "rolled_back");
   api_json_str(json, "message", message);
 }

@@ -311,6 +311,9 @@ def test_a_commit_that_is_withdrawn_during_its_rehearsal_is_not_deployed(cluster
         wait_for(lambda: source != "infra" or c.api("GET", "/api/v1/git").json()["result"] == "deployed", 120)
         assert client.returncode == 0 and read(c, name="app") == "row\nmigrated" and len(rehearsals(c)) == earlier + 2, said
 
+        c.ctl("rollback", "shop/app", "--wait", timeout=120)
+        assert "revision until" in c.ctl(*(["git", "status"] if source == "infra" else ["repo", "status", "-p", "shop"]), check=False).stdout
+
 
 @pytest.mark.long
 def test_a_built_image_is_deployed_only_if_its_branch_confirms_it(cluster, tmp_path):
