@@ -8,6 +8,7 @@
 #include "common/http/http.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
+#include "orcactl/commands/data/backup_follow.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/current_project.h"
 #include "orcactl/views/view.h"
@@ -41,7 +42,7 @@ int cmd_env_list(struct ctl *ctl) {
 /* The preview of this name, which the caller decrefs. NULL: there is none. *ret_failed: the list can't be read. */
 static json_t *find(struct ctl *ctl, const char *name, bool *ret_failed, struct err *err) {
   json_t *reply, *found = NULL;
-  *ret_failed = api_call(ctl, "GET", "/api/v1/environments", NULL, &reply, err) < 0;
+  *ret_failed = backup_get(ctl, "/api/v1/environments", &reply, err) < 0;
   if (*ret_failed)
     return NULL;
   json_each(e, json_object_get(reply, "environments")) if (strcmp(json_text(e, "name"), name) == 0) found = json_incref(e);
@@ -68,7 +69,7 @@ static void print_data(const json_t *preview) {
   }
 }
 
-/* Waits until it runs, has failed, or has gone. */
+/* Waits until it runs, has failed, or has gone, also through a restart of the API server. */
 static int wait_for(struct ctl *ctl, const char *name, bool gone) {
   time_t until = time(NULL) + WAIT_SECS;
   char said[400] = "";
@@ -166,5 +167,7 @@ int cmd_env_rm(struct ctl *ctl) {
     return rc;
   if (api_call(ctl, "DELETE", path, NULL, NULL, &err) < 0)
     return ctl_fail(ctl, &err);
+
+  ctl_set_interrupt_note("the preview is still being removed: run `orcactl preview list` to check its status");
   return wait_for(ctl, ctl->argv[0], true);
 }
