@@ -11,6 +11,7 @@
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/access/domains.h"
+#include "orca-apiserver/checkpoints/access_rules.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/deploy/removal.h"
 #include "orca-apiserver/deploy/rollout_verdicts.h"
@@ -241,6 +242,10 @@ static void note_what_stays(const struct way_back *w, Model__DeployedService *en
   const char *login = team_rollback_note(w->cache, service, former_revision(w, entry));
   if (login)
     deploy_add_note(entry, "%s", login);
+
+  AUTO_FREE char *warning = access_rules_warning(w->cache, service, former_spec(w, entry));
+  if (warning)
+    deploy_add_note(entry, "%s", warning);
   if (!entry->rolls)
     return;
 

@@ -9,6 +9,7 @@
 #include "common/cleanup.h"
 #include "common/spec/rollout/routing_change.h"
 #include "orca-apiserver/access/domains.h"
+#include "orca-apiserver/checkpoints/access_rules.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/edits/edit_report.h"
@@ -103,11 +104,22 @@ static void note_unmounted_volumes(const Model__ServiceSpec *from, const Model__
   }
 }
 
+static void note_wider_access(const struct api_cache *cache, const Model__Deploy *record, struct buf *note) {
+  for (size_t i = 0; i < record->n_services; i++) {
+    const Model__DeployedService *entry = record->services[i];
+    const Model__Service *service = api_cache_service(cache, entry->project, entry->name, NULL);
+    AUTO_FREE char *warning = service ? access_rules_warning(cache, service, api_spec(cache, entry->project, entry->name, entry->revision)) : NULL;
+    if (warning)
+      buf_printf(note, "%s%s", note->len ? "; " : "", warning);
+  }
+}
+
 static int roll_back_secrets(struct api_write *w, const Model__Service *old, const Model__Service *service, const Model__Deploy *record,
                              struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
   AUTO_BUF struct buf note = BUF_INIT(SECRETS_BYTES_MAX);
   note_earlier_failure(&w->api->cache, old, service, &note);
+  note_wider_access(&w->api->cache, record, &note);
   note_unmounted_volumes(api_spec(&w->api->cache, old->project, old->name, api_running_revision(&w->api->cache, old)),
                          api_service_spec(&w->api->cache, service), &note);
   if (secret_changes_roll_back(&(struct secret_edit){&w->api->writer, &w->api->keyring, w->request->who.name, txn}, service, record, &note, err) < 0)
