@@ -9,6 +9,7 @@
 #include "common/mutant.h"
 #include "common/spec/engines/backup_rules.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
+#include "orca-apiserver/state/backups/interrupted_rollback.h"
 #include "orca-apiserver/state/commands/command_runs.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/operations/operation.h"
@@ -357,12 +358,14 @@ static void add_step(Model__Operation *operation, const struct recovery_volume *
 }
 
 /* Operations of the restored state belong to the lost cluster, and must be neither continued nor retried. */
-static void start_operation(const struct volume_edit *edit, const struct recovery_plan *plan) {
-  struct api_records earlier = api_records(edit->cache, API_OPERATIONS);
-  while (api_next(&earlier))
-    api_put_at(edit->txn, earlier.key, earlier.mod, NULL);
-
+static void start_operation(struct volume_edit *edit, const struct recovery_plan *plan) {
   AUTO_PB Model__Operation *operation = operation_new(edit->cache, OPERATION_RESTORE_CLUSTER, edit->by, edit->now_ms);
+  struct api_records all = api_records(edit->cache, API_OPERATIONS);
+  for (const Model__Operation *earlier; (earlier = api_next(&all));) {
+    interrupted_rollback_release(edit, plan, earlier, operation);
+    api_put_at(edit->txn, all.key, all.mod, NULL);
+  }
+
   for (size_t i = 0; i < plan->volumes.count; i++)
     add_step(operation, volume_at(plan, i));
   operation_put(edit->cache, operation, edit->txn);

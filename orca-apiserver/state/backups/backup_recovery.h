@@ -51,6 +51,7 @@ void recovery_release(struct volume_edit *edit, const struct recovery_plan *plan
 #define RECOVERY_STEP_VOLUMES "volumes"   /* subject: a backup's ID; items: its volumes to restore */
 #define RECOVERY_STEP_DATABASE "database" /* subject: PROJECT/NAME */
 #define RECOVERY_STEP_SERVICE "service"   /* likewise */
+#define RECOVERY_STEP_ROLLBACK "rollback" /* likewise; reports a service or job that a data rollback leaves stopped */
 
 /* Returns the newest recovery if it is running or has failed, else NULL. */
 const Model__Operation *recovery_unfinished(const struct api_cache *cache);

@@ -270,6 +270,25 @@ static int report_blocked(struct ctl *ctl, const json_t *operation) {
   return rc;
 }
 
+static int report_success(struct ctl *ctl, const char *id) {
+  AUTO_JSON json_t *operation = NULL;
+  struct err err;
+  if (operation_get(ctl, id, &operation, &err) < 0)
+    return ctl_fail(ctl, &err);
+
+  bool has_stopped = false;
+  json_each(step, json_object_get(operation, "steps")) {
+    if (strcmp(json_text(step, "kind"), "rollback") != 0)
+      continue;
+
+    view_say(stderr, "warning: %s %s", json_text(step, "subject"), json_text(step, "detail"));
+    has_stopped = true;
+  }
+
+  ctl_say(ctl, "The cluster is running, and all %s are ready.\n", has_stopped ? "other services" : "services");
+  return CTL_OK;
+}
+
 static int follow(struct ctl *ctl, const json_t *state) {
   const char *id = json_text(state, "operation");
   if (!*id)
@@ -281,9 +300,9 @@ static int follow(struct ctl *ctl, const json_t *state) {
     return report_blocked(ctl, blocked);
 
   if (rc == CTL_OK)
-    ctl_say(ctl, "The cluster is running, and all services are ready.\n");
-  else
-    view_say(stderr, "Some steps did not finish. Fix the errors, then run `orcactl operations retry %s`.", id);
+    return report_success(ctl, id);
+
+  view_say(stderr, "Some steps did not finish. Fix the errors, then run `orcactl operations retry %s`.", id);
   return rc;
 }
 
