@@ -138,9 +138,16 @@ static bool is_pruned(const struct deploy *d, const Model__Service *service) {
   return true;
 }
 
+static bool takes_volume_of(const Model__ServiceSpec *spec, const Model__ServiceSpec *former) {
+  for (size_t i = 0; i < spec->n_volumes; i++)
+    if (!spec->volumes[i]->shared && spec_uses_volume(former, spec->volumes[i]->source))
+      return true;
+  return false;
+}
+
 /* The old name is removed at once, so the checkpoint would fail without a primary, and leave the database down. */
 static int check_rename(const struct deploy *d, const Model__ServiceSpec *spec, struct err *err) {
-  if (!postgres_runs_patroni(spec) || !spec->n_volumes || api_cache_service(d->cache, spec->project, spec->name, NULL))
+  if (!postgres_runs_patroni(spec) || api_cache_service(d->cache, spec->project, spec->name, NULL))
     return 0;
 
   bool takes_checkpoint = false;
@@ -149,7 +156,7 @@ static int check_rename(const struct deploy *d, const Model__ServiceSpec *spec, 
 
   struct api_records all = api_records_of_project(d->cache, API_SERVICES, spec->project);
   for (const Model__Service *former; takes_checkpoint && (former = api_next(&all));)
-    if (spec_uses_volume(api_service_spec(d->cache, former), spec->volumes[0]->source) && is_pruned(d, former))
+    if (takes_volume_of(spec, api_service_spec(d->cache, former)) && is_pruned(d, former))
       return err_set(err, ERR_UNPROCESSABLE,
                      "%s would take over the data of %s, which no checkpoint can copy during a rename: keep the name, or set checkpoint = false in "
                      "the whole project",
