@@ -6,6 +6,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/spec/rollout/routing_change.h"
 #include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec_table.h"
 #include "common/spec/spec.h"
@@ -55,6 +56,26 @@ const Model__Checkpoint *rollback_choose_checkpoint(const struct api_cache *cach
   return NULL;
 }
 
+static bool is_affected(const struct rollback_plan *plan, const struct workload *workload) {
+  return workload && (checkpoint_member(plan->all.cache, plan->checkpoint, workload->name) || workload_is_client(workload, plan->checkpoint));
+}
+
+/* A client that names its database only in a file or in code cannot be detected. If it kept running, it would write its cached state and
+ * unfinished work to the restored data. */
+static void add_possible_clients(struct rollback_plan *plan) {
+  for (const struct rollback_item *item = plan->items; item < plan->items + plan->count; item++)
+    plan->has_database |= workload_is_database(item->workload) && workload_holds(item->workload, plan->checkpoint);
+
+  for (const struct workload *other = plan->all.list; plan->has_database && other < plan->all.list + plan->all.count; other++) {
+    if (workload_is_task(other) || workload_is_database(other) || is_affected(plan, other))
+      continue;
+
+    const Model__Revision *kept = other->running ? other->running : other->wanted;
+    plan->items[plan->count++] =
+        (struct rollback_item){.workload = other, .revision = kept->number, .starts = !workload_is_stopped(other), .is_possible_client = true};
+  }
+}
+
 struct rollback_plan rollback_plan_new(const struct api_cache *cache, const struct keyring *ring, const Model__Checkpoint *checkpoint) {
   struct rollback_plan plan = {.checkpoint = checkpoint, .all = workloads_of_project(cache, checkpoint->project)};
   workloads_link(&plan.all, ring);
@@ -71,6 +92,7 @@ struct rollback_plan rollback_plan_new(const struct api_cache *cache, const stru
   }
 
   rollback_resolve_dependencies(&plan, ring);
+  add_possible_clients(&plan);
   return plan;
 }
 
@@ -84,8 +106,12 @@ void rollback_plan_fini(struct rollback_plan *plan) {
 void rollback_plan_record(const struct rollback_plan *plan, Model__DataRollbackWork *work) {
   while (work->n_members)
     pb_free(work->members[--work->n_members]);
-  for (size_t i = 0; i < plan->count; i++)
-    workload_record(&plan->all, plan->items[i].workload, &work->members, &work->n_members);
+
+  for (size_t i = 0; i < plan->count; i++) {
+    Model__CheckpointMember *member = workload_record(&plan->all, plan->items[i].workload, &work->members, &work->n_members);
+    if (plan->items[i].is_possible_client) /* an unfinished rollout continues */
+      PB_SET(member, revision, member->target);
+  }
 }
 
 /* ---- checks ---- */
@@ -100,8 +126,8 @@ static void note_deleted(struct rollback_plan *plan, const char *name) {
   add_note(plan, xasprintf("%s has been deleted, and is not restored: if the restored code needs it, deploy its earlier version", name));
 }
 
-/* A deploy removes services before its checkpoint is taken, so they are not members. */
-static void note_removed_services(struct rollback_plan *plan) {
+/* Returns when the deploy that took the checkpoint created its first revision. */
+static int64_t deploy_time_ms(const struct rollback_plan *plan) {
   int64_t deployed_ms = plan->checkpoint->created_ms;
   for (size_t i = 0; checkpoint_kind(plan->checkpoint) != CHECKPOINT_UNDO && i < plan->checkpoint->n_members; i++) {
     const Model__CheckpointMember *member = plan->checkpoint->members[i];
@@ -112,28 +138,32 @@ static void note_removed_services(struct rollback_plan *plan) {
     if (target && target->created_ms < deployed_ms)
       deployed_ms = target->created_ms;
   }
+  return deployed_ms;
+}
 
+/* A deploy removes services before its checkpoint is taken, so they are not members. */
+static void note_removed_services(struct rollback_plan *plan) {
+  int64_t deployed_ms = deploy_time_ms(plan);
   struct api_records all = api_records_of_project(plan->all.cache, API_REMOVED, plan->all.project);
   for (const Model__Removed *removed; (removed = api_next(&all));)
     if (removed->service && removed->removed_ms >= deployed_ms - REQUEST_MS && !workloads_find(&plan->all, removed->service->name))
       note_deleted(plan, removed->service->name);
 }
 
-static bool is_affected(const struct rollback_plan *plan, const struct workload *workload) {
-  return workload && (checkpoint_member(plan->all.cache, plan->checkpoint, workload->name) || workload_is_client(workload, plan->checkpoint));
-}
+/* The checkpoint has no revision for a possible client, so newer code would start on the older data. */
+static int check_possible_client(struct rollback_plan *plan, const struct workload *workload, struct err *err) {
+  if (workload_is_stopped(workload) || (workload->job && !*PB_STR(workload->wanted->spec->job->schedule)))
+    return 0;
 
-/* A client that names its database only in a file or in code cannot be detected. */
-static void note_possible_clients(struct rollback_plan *plan) {
-  bool has_database = false;
-  for (const struct rollback_item *item = plan->items; item < plan->items + plan->count; item++)
-    has_database |= workload_is_database(item->workload) && workload_holds(item->workload, plan->checkpoint);
+  const Model__Revision *code = api_cache_revision(plan->all.cache, plan->all.project, workload->name, revision_of_containers(workload->wanted));
+  if ((code ? code : workload->wanted)->created_ms >= deploy_time_ms(plan))
+    return err_set(err, ERR_CONFLICT,
+                   "%s/%s is newer than checkpoint %s, and may use its database without `depends_on`: stop it with `orcactl %s`, and start it "
+                   "after the rollback only if it works with the restored data",
+                   plan->all.project, workload->name, plan->checkpoint->id, workload->job ? "job stop" : "stop");
 
-  for (const struct workload *other = plan->all.list; has_database && other < plan->all.list + plan->all.count; other++) {
-    bool runs = !workload_is_stopped(other) && (other->service || *PB_STR(other->wanted->spec->job->schedule));
-    if (runs && !workload_is_database(other) && !is_affected(plan, other))
-      add_note(plan, xasprintf("%s keeps running and is not rolled back: stop it first if it uses this data", other->name));
-  }
+  add_note(plan, xasprintf("%s may use the database without `depends_on`, so it is restarted, but not rolled back", workload->name));
+  return 0;
 }
 
 static bool replaces_member(const struct rollback_plan *plan, const Model__CheckpointMember *member) {
@@ -274,7 +304,6 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
     return -1;
 
   note_removed_services(plan);
-  note_possible_clients(plan);
 
   struct api_records volumes = volumes_of_project(writer->cache, plan->all.project);
   for (const Model__VolumeRecord *record; (record = api_next(&volumes));)
@@ -287,7 +316,9 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
       return -1;
     if (workload_holds(item->workload, plan->checkpoint) && check_clients_elsewhere(plan, item->workload, &caller, err) < 0)
       return -1;
-    if (item->revision && check_revision(plan, item, &caller, &cause) < 0)
+    if (item->is_possible_client && check_possible_client(plan, item->workload, err) < 0)
+      return -1;
+    if (!item->is_possible_client && item->revision && check_revision(plan, item, &caller, &cause) < 0)
       return err_set(err, cause.code, "%s/%s cannot return to revision %" PRIu64 ": %s", plan->all.project, item->workload->name, item->revision,
                      cause.msg);
 

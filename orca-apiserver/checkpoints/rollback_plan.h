@@ -12,7 +12,8 @@ struct rollback_item {
   uint64_t revision;                     /* that it returns to; 0: none matches the data */
   const Model__ServiceSpec *missing;     /* a deleted service that this revision needs, or NULL */
   bool starts;
-  bool is_recreated; /* it replaces a deleted dependency, and keeps its current revision */
+  bool is_recreated;       /* it replaces a deleted dependency, and keeps its current revision */
+  bool is_possible_client; /* it may name a restored database in its image or a volume, so it is restarted, but not rolled back */
 };
 
 struct rollback_plan {
@@ -20,6 +21,7 @@ struct rollback_plan {
   struct workloads all;
   struct rollback_item *items; /* everything that is stopped, except tasks */
   size_t count;
+  bool has_database;                /* among the restored data */
   struct api_smap uncovered, notes; /* the keys are texts for people; set by rollback_plan_check() */
 };
 

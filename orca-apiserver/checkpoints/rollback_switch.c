@@ -31,6 +31,9 @@ static Model__Checkpoint *new_undo(struct record_writer *writer, const struct ro
 
   undo->members = xcalloc(work->n_members, sizeof(Model__CheckpointMember *));
   for (size_t i = 0; i < work->n_members; i++) {
+    if (plan->items[i].is_possible_client)
+      continue;
+
     Model__CheckpointMember *member = api_copy_or_new(work->members[i], &model__checkpoint_member__descriptor);
     PB_SET(member, target, unfinished_revision(member));
     PB_SET(member, holds_data, workload_holds(plan->items[i].workload, restored));
@@ -115,6 +118,18 @@ static void switch_job(const struct secret_edit *edit, const struct rollback_ite
   workload_put_job(item->workload, &job, edit->txn);
 }
 
+static void resume(const struct secret_edit *edit, const struct workload *workload, const Model__CheckpointMember *before, Model__Deploy *deploy) {
+  if (before->stopped)
+    return;
+
+  workload_set_stopped(workload, false, writer_now_ms(edit->writer), edit->txn);
+  if (!workload->service || workload->service->paused)
+    return;
+
+  Model__DeployedService *entry = deploy_add_service(deploy, edit->writer->cache, "start", workload->service, NULL);
+  PB_SET(entry, stopped, false);
+}
+
 int rollback_switch(const struct secret_edit *edit, struct rollback_plan *plan, Model__Operation *operation, struct err *err) {
   Model__DataRollbackWork *work = operation->data_rollback;
   assert(work->stopped && work->n_members == plan->count);
@@ -130,7 +145,9 @@ int rollback_switch(const struct secret_edit *edit, struct rollback_plan *plan, 
 
   AUTO_PB Model__Deploy *deploy = deploy_new(edit->writer, "rollback", edit->actor);
   for (const struct rollback_item *item = plan->items; item < plan->items + plan->count; item++) {
-    if (item->workload->job)
+    if (item->is_possible_client)
+      resume(edit, item->workload, work->members[item - plan->items], deploy);
+    else if (item->workload->job)
       switch_job(edit, item);
     else
       switch_service(edit, item, deploy);

@@ -270,3 +270,21 @@ void workload_put_job(const struct workload *workload, const Model__Job *changed
   key_service(key, KEY_JOBS, changed->project, changed->name);
   api_put_at(txn, key, workload->mod, &changed->base);
 }
+
+void workload_set_stopped(const struct workload *workload, bool stopped, int64_t now_ms, struct storec_txn *txn) {
+  if (workload_is_stopped(workload) == stopped)
+    return;
+
+  if (workload->job) {
+    Model__Job job = *workload->job; /* shares its parts */
+    PB_SET(&job, suspended, stopped);
+    PB_SET(&job, updated_ms, now_ms);
+    workload_put_job(workload, &job, txn);
+    return;
+  }
+
+  Model__Service service = *workload->service; /* shares its parts */
+  PB_SET(&service, stopped, stopped || service.paused);
+  PB_SET(&service, updated_ms, now_ms);
+  api_put_service(txn, workload->mod, &service);
+}

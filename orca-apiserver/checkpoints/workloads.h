@@ -51,5 +51,7 @@ Model__CheckpointMember *workload_record(const struct workloads *all, const stru
 /* Returns whether it has not been deployed, restarted or recreated since that entry was recorded. workload may be NULL. */
 bool workload_is_unchanged(const struct workload *workload, const Model__CheckpointMember *entry);
 void workload_put_job(const struct workload *workload, const Model__Job *changed, struct storec_txn *txn);
+/* A paused service stays stopped. */
+void workload_set_stopped(const struct workload *workload, bool stopped, int64_t now_ms, struct storec_txn *txn);
 
 #endif

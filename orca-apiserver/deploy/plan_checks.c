@@ -14,6 +14,7 @@
 #include "orca-apiserver/deploy/checks/member_checks.h"
 #include "orca-apiserver/deploy/network_limits.h"
 #include "orca-apiserver/deploy/checks/role_checks.h"
+#include "orca-apiserver/deploy/previews/preview_files.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/records.h"
 
@@ -205,6 +206,17 @@ void plan_check_set(struct scope *scope, Model__ServiceSpec *const *staying, siz
   free(list);
 }
 
+/* A branch can add mounts after the data was masked. */
+static void check_preview_mounts(const Model__Preview *preview, const Model__ServiceSpec *spec, const char *prefix, struct spec_faults *faults) {
+  struct err err;
+  if (!preview || !preview->data || preview_check_host_paths(spec, &err) == 0)
+    return;
+
+  char place[64];
+  snprintf(place, sizeof place, "%smounts", prefix);
+  spec_fault_add(faults, "", 0, 0, place, "%s", err.msg);
+}
+
 /* A preview's end deletes everything in it, so nothing else may get there. */
 void plan_check_scope(const struct scope *scope, const struct api_plan_options *o, struct spec_faults *faults) {
   for (size_t i = 0; i < scope->set->service_count; i++) {
@@ -215,6 +227,7 @@ void plan_check_scope(const struct scope *scope, const struct api_plan_options *
     bool lacks_data = preview && preview->data && !preview->data->ready;
     if (!preview == !o->by_preview && !lacks_data) {
       scope_check(scope, spec, place, faults);
+      check_preview_mounts(preview, spec, place, faults);
       continue;
     }
     snprintf(place + len, sizeof place - (size_t)len, "project");

@@ -8,6 +8,7 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
+#include "orca-apiserver/deploy/edits/reverted_masking.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/rollback_checks.h"
 #include "orca-apiserver/deploy/rollout_verdicts.h"
@@ -73,6 +74,7 @@ static void put_new_revision(const struct process_change *change, const struct p
 
   AUTO_PB Model__Service *service = api_copy_or_new(child->service, &model__service__descriptor);
   revision = api_plan_revision(service, spec, actor, now_ms);
+  reverted_masking_carry(cache, service, revision);
   process_record_image(cache, revision, change->parent);
   put_service(change, child, service, revision);
 }

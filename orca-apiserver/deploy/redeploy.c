@@ -10,7 +10,7 @@
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
-#include "orca-apiserver/deploy/previews/reverted_masking.h"
+#include "orca-apiserver/deploy/edits/reverted_masking.h"
 #include "orca-apiserver/deploy/process_change.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -60,13 +60,12 @@ int api_redeploy(struct record_writer *writer, const char *actor, Model__Service
   if (api_revision_allowed(writer->cache, s, s->revision, err) < 0)
     return -1;
   const Model__Revision *current = api_cache_revision(writer->cache, s->project, s->name, s->revision);
-  Model__ServiceSpec spec = *current->spec; /* shares its parts */
-  Model__PreviewRules rules;
-  bool is_automatic = !id; /* only a user follows the deploy, and can accept restored masking rules */
-  if (is_automatic && reverted_masking_rules(writer->cache, s, &rules))
-    spec.preview = &rules;
+  Model__Revision *r = api_plan_revision(s, current->spec, actor, writer_now_ms(writer));
+  if (id)
+    reverted_masking_accept(s, r);
+  else
+    reverted_masking_carry(writer->cache, s, r);
 
-  Model__Revision *r = api_plan_revision(s, &spec, actor, writer_now_ms(writer));
   const Model__Revision *parent = process_parent_revision(writer->cache, process_parent(writer->cache, r->spec, NULL));
   process_record_image(writer->cache, r, spec_follows(r->spec, parent) ? parent : NULL);
   PB_SET(r, force_pull, 1);
@@ -103,6 +102,7 @@ int api_deploy_image(struct record_writer *writer, const Model__Service *old, ui
 
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
   Model__Revision *r = api_plan_revision(s, &changed, actor, writer_now_ms(writer));
+  reverted_masking_carry(writer->cache, s, r);
   revision_set_commit(r, commit);
   process_record_image(writer->cache, r, NULL);
   PB_SET(s, updated_ms, writer_now_ms(writer));

@@ -17,7 +17,8 @@ int api_restart(struct record_writer *writer, const char *actor, bool (*sees)(vo
                 struct storec_txn *txn, struct err *err);
 
 /* Gives `service`, a copy of the stored record, a new revision that pulls the image, and adds the revision, an event and the record of the deploy to
- * txn; the caller puts the service itself. id (may be NULL) gets the record's. -1: nothing was added. */
+ * txn; the caller puts the service itself. id gets the record's ID. It is NULL for an automatic redeploy, which does not accept
+ * reverted masking. -1: nothing was added. */
 int api_redeploy(struct record_writer *writer, const char *actor, Model__Service *service, struct storec_txn *txn, char id[DEPLOY_ID_MAX],
                  struct err *err);
 

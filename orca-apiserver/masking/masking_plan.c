@@ -8,8 +8,9 @@
 #include "common/spec/postgres_version.h"
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
+#include "orca-apiserver/deploy/previews/preview_files.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
-#include "orca-apiserver/deploy/previews/reverted_masking.h"
+#include "orca-apiserver/deploy/edits/reverted_masking.h"
 #include "orca-apiserver/state/backups/backup_parts.h"
 
 #define MASK_TIMEOUT_MS (UINT64_C(3600) * 1000)
@@ -51,34 +52,13 @@ static void append(char ***list, size_t *count, char *taken) {
 
 /* ---- services ---- */
 
-static bool writes_data(const Model__Mount *mount) {
-  return !mount->read_only && (mount->shared || spec_mounts_node_data(mount));
-}
+/* Each deploy of the preview repeats this check. That covers a scheduled job, which a preview has only if a service waits for it. */
+static int check_bind_mounts(const Model__ServiceSpec *spec, struct err *err) {
+  if (spec->job && *PB_STR(spec->job->schedule))
+    return 0;
 
-/* Returns the service or job that keeps data in, above or below the host path, or NULL. */
-static const char *writer_of(const struct planner *p, const char *path) {
-  for (const Model__ServiceSpec **spec = p->specs; *spec; spec++) {
-    const Model__Mount *mount;
-    for (size_t i = 0; (mount = spec_mount(*spec, i)); i++)
-      if (writes_data(mount) && (postgres_path_is_within(path, mount->source) || postgres_path_is_within(mount->source, path)))
-        return (*spec)->name;
-  }
-  return NULL;
-}
-
-/* A preview mounts production's host paths read-only, so it would read their live contents. */
-static int check_bind_mounts(const struct planner *p, const Model__ServiceSpec *spec, struct err *err) {
   AUTO_PB Model__ServiceSpec *detached = sandbox_detached_spec(spec);
-  const Model__Mount *mount;
-
-  for (size_t i = 0; (mount = spec_mount(detached, i)); i++) {
-    const char *writer = *PB_STR(mount->source) == '/' ? writer_of(p, mount->source) : NULL;
-    if (writer)
-      return err_set(err, ERR_UNPROCESSABLE,
-                     "%s writes to the bind mount %s, which a preview would read unmasked: use a named volume, or mount it read-only", writer,
-                     mount->source);
-  }
-  return 0;
+  return preview_check_host_paths(detached, err);
 }
 
 static int check_rules(const struct planner *p, const Model__ServiceSpec *spec, struct err *err) {
@@ -96,7 +76,7 @@ static int check_rules(const struct planner *p, const Model__ServiceSpec *spec, 
   bool can_run = !spec->job && spec->runtime != MODEL__RUNTIME__RUNTIME_WASM && dependency_scope_get(&p->scope, spec->name);
   if (rules->n_mask && !can_run)
     return err_set(err, ERR_UNPROCESSABLE, "%s cannot run a masking command: move `mask` to a service that runs a container", spec->name);
-  return check_bind_mounts(p, spec, err);
+  return check_bind_mounts(spec, err);
 }
 
 static void note_database(void *arg, const struct dependency *dependency) {

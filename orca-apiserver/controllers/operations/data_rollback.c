@@ -43,24 +43,6 @@ static struct volume_rollback_status volumes_status(const struct operation_round
   return volume_rollback_status(round->cache, operation_project(round->operation), round->operation->id);
 }
 
-static void set_stopped(const struct operation_round *round, const struct workload *workload, bool stopped) {
-  if (workload_is_stopped(workload) == stopped)
-    return;
-
-  if (workload->job) {
-    Model__Job job = *workload->job; /* shares its parts */
-    PB_SET(&job, suspended, stopped);
-    PB_SET(&job, updated_ms, round->now_ms);
-    workload_put_job(workload, &job, round->txn);
-    return;
-  }
-
-  Model__Service service = *workload->service; /* shares its parts */
-  PB_SET(&service, stopped, stopped || service.paused);
-  PB_SET(&service, updated_ms, round->now_ms);
-  api_put_service(round->txn, workload->mod, &service);
-}
-
 /* ---- before the switch ---- */
 
 static int check_unchanged(const struct rollback_plan *plan, const Model__DataRollbackWork *work, struct err *err) {
@@ -101,7 +83,7 @@ static int stop_clients(const struct operation_round *round, struct rollback_pla
   rollback_plan_record(plan, round->operation->data_rollback);
   PB_SET(round->operation->data_rollback, stopped, true);
   for (size_t i = 0; i < plan->count; i++)
-    set_stopped(round, plan->items[i].workload, true);
+    workload_set_stopped(plan->items[i].workload, true, round->now_ms, round->txn);
 
   enter(round, "stop", "stopping the services and jobs");
   return 0;
@@ -125,10 +107,11 @@ static bool may_still_run(const struct workloads *all, const struct workload *wo
 static const char *await_clients(const struct operation_round *round, const struct rollback_plan *plan) {
   const char *running = NULL;
   for (const struct workload *task = plan->all.list; task < plan->all.list + plan->all.count; task++) {
-    if (!workload_is_task(task) || !workload_is_client(task, plan->checkpoint) || !may_still_run(&plan->all, task))
+    bool may_be_client = plan->has_database || workload_is_client(task, plan->checkpoint);
+    if (!workload_is_task(task) || !may_be_client || !may_still_run(&plan->all, task))
       continue;
 
-    set_stopped(round, task, true);
+    workload_set_stopped(task, true, round->now_ms, round->txn);
     running = task->name;
   }
 
@@ -262,7 +245,7 @@ static void cancel(const struct operation_round *round) {
   for (size_t i = 0; work->stopped && i < work->n_members; i++) {
     const struct workload *workload = workloads_find(&all, work->members[i]->name);
     if (workload && !work->members[i]->stopped)
-      set_stopped(round, workload, false);
+      workload_set_stopped(workload, false, round->now_ms, round->txn);
   }
   operation_end_cleanup(operation, round->now_ms);
 }

@@ -10,6 +10,7 @@
 #include "orca-apiserver/deploy/edits/declared_spec.h"
 #include "orca-apiserver/deploy/edits/edit_report.h"
 #include "orca-apiserver/deploy/edits/kept_edits.h"
+#include "orca-apiserver/deploy/edits/reverted_masking.h"
 #include "orca-apiserver/deploy/edits/unset_variables.h"
 #include "orca-apiserver/state/volumes/seed_versions.h"
 
@@ -204,6 +205,10 @@ void deploy_edits_record(struct deploy_edits *edits, struct api_plan *plan) {
     }
   }
   plan->edit_warnings = edits->warnings;
+
+  for (size_t i = 0; i < plan->count; i++)
+    if (plan->items[i].service && plan->items[i].revision)
+      reverted_masking_carry(edits->cache, plan->items[i].service, plan->items[i].revision);
 }
 
 static void put_origins(const struct api_cache *cache, const struct api_plan_item *item, Model__FieldOrigins *origins, struct storec_txn *txn) {

@@ -43,6 +43,18 @@ bool field_origin_replaced(const Model__FieldOrigin *origin, const json_t *field
   return names_contain(origin->replaced, origin->n_replaced, spec_field_hash(fields, PB_STR(origin->field), hash));
 }
 
+static const Model__FieldOrigin *newest_entry(const Model__FieldOrigins *origins, const char *field) {
+  for (size_t i = origins ? origins->n_list : 0; i-- > 0;)
+    if (strcmp(PB_STR(origins->list[i]->field), field) == 0)
+      return origins->list[i];
+  return NULL;
+}
+
+bool field_origin_is_outdated(const Model__FieldOrigins *origins, const json_t *fields, const char *field) {
+  const Model__FieldOrigin *newest = newest_entry(origins, field);
+  return newest && !applies(newest, fields);
+}
+
 static void remove_entry(Model__FieldOrigins *origins, size_t index) {
   assert(index < origins->n_list);
   pb_free(origins->list[index]);
@@ -65,6 +77,26 @@ static Model__FieldOrigin *put_entry(Model__FieldOrigins *origins, const struct 
   origins->list = xreallocarray(origins->list, origins->n_list + 1, sizeof(Model__FieldOrigin *));
   origins->list[origins->n_list++] = entry;
   return entry;
+}
+
+void field_origins_renew(Model__FieldOrigins **origins, const char *by, const json_t *fields, const char *field) {
+  if (!*origins)
+    *origins = pb_new(&model__field_origins__descriptor);
+
+  const Model__FieldOrigin *existing = field_origin(*origins, fields, field);
+  if (!existing) {
+    put_entry(*origins, &(struct author){.name = by, .source = "a rollback"}, fields, field);
+    return;
+  }
+
+  Model__FieldOrigin **list = (*origins)->list;
+  for (size_t i = 0; i + 1 < (*origins)->n_list; i++) {
+    if (list[i] != existing)
+      continue;
+
+    list[i] = list[i + 1];
+    list[i + 1] = PB_BORROW(existing);
+  }
 }
 
 static void add_replaced(Model__FieldOrigin *entry, const char *hash) {
@@ -127,12 +159,17 @@ static void end_reverted_edits(Model__FieldOrigins *origins, const json_t *field
       PB_SET(origins->list[i], edit, false);
 }
 
+static bool guards_masking(const Model__FieldOrigins *origins, const Model__FieldOrigin *entry) {
+  return entry == newest_entry(origins, FIELD_MASK) || entry == newest_entry(origins, FIELD_EMPTY_VOLUMES) ||
+         entry == newest_entry(origins, FIELD_RESTORED_IMAGE);
+}
+
 static void trim_history(Model__FieldOrigins *origins, const json_t *fields) {
   size_t history = 0;
   for (size_t i = origins->n_list; i-- > 0;) {
     const Model__FieldOrigin *entry = origins->list[i];
     bool is_current = !*PB_STR(entry->field) || ((entry->edit || *PB_STR(entry->value)) && applies(entry, fields));
-    if (!is_current && ++history > HISTORY_MAX)
+    if (!is_current && ++history > HISTORY_MAX && !guards_masking(origins, entry))
       remove_entry(origins, i);
   }
 }

@@ -10,6 +10,11 @@
 
 #include "proto/model.pb-c.h"
 
+/* The newest entry of each of these fields is never trimmed, because reverted_masking.h depends on it. */
+#define FIELD_MASK "preview.mask"
+#define FIELD_EMPTY_VOLUMES "preview.empty_volumes"
+#define FIELD_RESTORED_IMAGE "the restored image" /* not in any spec: an image that a rollback restored, and that later revisions kept */
+
 enum author_kind {
   AUTHOR_API,  /* replaces the spec */
   AUTHOR_FILE, /* keeps edits */
@@ -31,6 +36,10 @@ const Model__FieldOrigin *field_origin_of_service(const Model__FieldOrigins *ori
 bool field_origins_have_edits(const Model__FieldOrigins *origins);
 /* Returns whether the entry's value has replaced the value that `fields` has. */
 bool field_origin_replaced(const Model__FieldOrigin *origin, const json_t *fields);
+/* Returns whether the field has entries, and the newest one is for another value than `fields` has. */
+bool field_origin_is_outdated(const Model__FieldOrigins *origins, const json_t *fields, const char *field);
+/* Makes the entry for the value in `fields` the newest one. Creates the entry and *origins if necessary. */
+void field_origins_renew(Model__FieldOrigins **origins, const char *by, const json_t *fields, const char *field);
 
 struct field_change {
   const json_t *before, *after; /* results of spec_fields() */

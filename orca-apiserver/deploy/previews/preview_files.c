@@ -86,3 +86,23 @@ const char *preview_find_env_file(const Model__ServiceSpec *spec) {
     path = find_env_file(spec->volumes[i]->seed_files, spec->volumes[i]->n_seed_files);
   return path;
 }
+
+static bool is_public_path(const char *path) {
+  static const char *const paths[] = {"/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo", "/etc/ssl/certs",
+                                      "/etc/ssl/certs/ca-certificates.crt"};
+  for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
+    if (strcmp(path, paths[i]) == 0)
+      return true;
+  return false;
+}
+
+int preview_check_host_paths(const Model__ServiceSpec *spec, struct err *err) {
+  const Model__Mount *mount;
+  for (size_t i = 0; (mount = spec_mount(spec, i)); i++)
+    if (*PB_STR(mount->source) == '/' && !is_public_path(mount->source))
+      return err_set(err, ERR_UNPROCESSABLE,
+                     "%s mounts the host path %s, which a preview would read unmasked: use a named volume for data, or a relative path for "
+                     "configuration files",
+                     spec->name, mount->source);
+  return 0;
+}

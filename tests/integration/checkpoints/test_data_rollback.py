@@ -8,7 +8,7 @@ import pytest
 
 from databases.engines import DIALECTS, PASSWORD, Database
 from docker_images.postgres_majors import REPOSITORY, SERVICE, plain_images
-from orca import busybox_image, docker, wait_for
+from orca import APP, busybox_image, docker, wait_for
 
 CLIENTS = {
     "postgres": 'PGPASSWORD=$PASSWORD psql -h db -U postgres -XqAt -F " " -v ON_ERROR_STOP=1',
@@ -297,3 +297,21 @@ def test_a_renamed_dependency_must_return_before_the_rollback(cluster):
     deploy("db")
     cluster.ctl("rollback", "shop/web", "--with-data", "--checkpoint", checkpoint["id"], "--yes", timeout=200)
     assert cluster.ctl("exec", "shop/db", "--", "cat", "/data/file").stdout.strip() == "original"
+
+
+@pytest.mark.long
+def test_a_possible_client_is_restarted_by_the_rollback_and_its_undo(cluster):
+    shop = Shop(cluster, "postgres")
+    others = (f'[[service]]\nname = "hidden"\nimage = "{APP}"\nport = 8080\ndeploy = {{ min_ready = "0s" }}\n'
+              f'[[job]]\nname = "yearly"\nimage = "{APP}"\nschedule = "0 0 1 6 *"\n')
+    shop.deploy(1, more=others)
+    shop.deploy(2, more=others)
+    [first] = cluster.running("shop/hidden")
+
+    output = shop.roll_back()
+    assert "shop/hidden: keeps revision 1" in output and "shop/yearly (job): keeps revision 1" in output
+    [second] = cluster.running("shop/hidden")
+
+    assert "stays stopped" not in shop.undo(output)
+    [third] = cluster.running("shop/hidden")
+    assert len({first["Id"], second["Id"], third["Id"]}) == 3 and shop.run(STATE) == NEW

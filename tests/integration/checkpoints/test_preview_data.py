@@ -1,4 +1,5 @@
 """docs/services/preview-data.md: a preview starts on masked data, or not at all."""
+import concurrent.futures
 import dataclasses
 import json
 import os
@@ -76,6 +77,10 @@ def sandbox_containers(c):
     return [one for one in c.containers() if one["Config"]["Labels"].get("orca.project", "shop") not in ("shop", "other")]
 
 
+def is_masking(c):
+    return any("sleep 600" in docker("top", one["Id"], check=False) for one in sandbox_containers(c))
+
+
 def token_of(c, role):
     return c.api("POST", "/api/v1/tokens", {"name": role, "role": role, "projects": ["shop"]}).json()["value"]
 
@@ -149,9 +154,6 @@ def test_a_new_mask_does_not_run_on_an_older_backup(cluster):
 
 @pytest.mark.long
 def test_an_interrupted_mask_is_no_success(cluster):
-    def is_masking():
-        return any("sleep 600" in docker("top", one["Id"], check=False) for one in sandbox_containers(c))
-
     def restart(daemon):
         c.kill(daemon)
         c.wait_healthy(60)
@@ -168,13 +170,26 @@ def test_an_interrupted_mask_is_no_success(cluster):
         ("disabled", lambda: c.ctl("preview", "data", "off", "-p", "shop")),
     ]:
         create(c, "--no-wait")
-        wait_for(is_masking, 120, every=0.3)
+        wait_for(lambda: is_masking(c), 120, every=0.3)
         if interrupt:
             interrupt()
             assert_never_started(c, production, reason)
 
         c.ctl("preview", "rm", "try", "--yes")
         assert volumes(c) == production and not sandbox_containers(c)
+
+
+@pytest.mark.long
+def test_the_command_follows_the_preview_through_a_restart(cluster):
+    c = cluster
+    deploy_sqlite(c, "sleep 600")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        creating = pool.submit(create, c, check=False)
+        wait_for(lambda: is_masking(c), 120, every=0.3)
+        c.kill("apiserver")
+        result = creating.result(200)
+
+    assert result.returncode == 1 and "interrupted" in result.stderr
 
 
 KEYS = (f"set email {PRIVATE}", "set email masked", "get email")
@@ -248,11 +263,13 @@ def test_managed_postgresql_needs_no_archive_credentials(cluster, tmp_path):
 @pytest.mark.long
 def test_a_branch_can_change_neither_the_mask_nor_the_login(cluster, tmp_path):
     """The database has a literal password and an adopted image volume. The uploads are seeded from the repository."""
-    def compose(mask, proxy):
+    def compose(mask, proxy, mounts=()):
+        """Without a health check, each start of `app` would wait 30 seconds for the port that its image exposes."""
         own = {"deploy": {"min_ready": "0s"}}
         return json.dumps({"services": {
             "db": {"image": db.image, "environment": {"POSTGRES_PASSWORD": PASSWORD}, "x-orca": own},
-            "app": {"image": db.image, "command": ["sleep", "86400"], "stop_signal": "SIGKILL", "volumes": ["./uploads:/uploads"],
+            "app": {"image": db.image, "command": ["sleep", "86400"], "stop_signal": "SIGKILL", "volumes": ["./uploads:/uploads", *mounts],
+                    "healthcheck": {"test": ["CMD", "sh", "-c", ":"], "interval": "1s"},
                     "environment": {"URL": f"postgres://postgres:{PASSWORD}@db/postgres"}, "x-orca": own | {"preview": {"mask": ["sh", "-ec", mask]}}},
             "web": {"image": APP, "x-orca": own | {"domain": "shop.test", "port": 8080, "proxy": proxy}},
         }})
@@ -261,7 +278,7 @@ def test_a_branch_can_change_neither_the_mask_nor_the_login(cluster, tmp_path):
         return docker("exec", c.running(f"{project}/app")[0]["Id"], "sh", "-ec", script)
 
     c, db = cluster, Database(cluster, "postgres", "db")
-    (c.infra / "cluster.toml").write_text(settings(local(c.dir / "disk")))
+    (c.infra / "cluster.toml").write_text(settings(local(c.dir / "disk")) + f'\n[policy]\nallow_host_paths = ["{tmp_path}"]\n')
     c.deploy("other", WEB.replace("shop.test", "other.test"))
     with GitHost() as host:
         url = host.create("acme/shop")
@@ -296,3 +313,7 @@ def test_a_branch_can_change_neither_the_mask_nor_the_login(cluster, tmp_path):
         assert c.get("try.shop.test").status == 200
         c.ctl("preview", "data", "team", "-p", "shop")
         wait_for(lambda: c.get("try.shop.test").status == 401)
+
+        checkout.push({"compose.yaml": compose("true", {}, [f"{tmp_path}:/exports:ro"])}, ref="open")
+        refused = c.ctl("repo", "sync", "-p", "try", check=False)
+        assert refused.returncode and "would read unmasked" in refused.stdout + refused.stderr

@@ -125,17 +125,11 @@ static void a_hook_may_dump_to_an_empty_volume(void **state) {
   assert_int_equal(preview(*state)->data->n_volumes, 1);
 }
 
-static void a_bind_mount_that_a_job_fills_is_refused(void **state) {
+static void read_only_bind_mounts_are_refused_too(void **state) {
   struct world *w = *state;
-  Model__Mount mount = MODEL__MOUNT__INIT, *mounts[] = {&mount};
-  mount.source = mount.target = TEXT("/srv/files/exports");
-  put_job(w, "shop", "export", 1, "app:1");
-
-  Model__ServiceSpec job = *api_spec(&w->api.cache, "shop", "export", 1);
-  job.mounts = mounts;
-  job.n_mounts = 1;
-  put_spec(w, 1, &job);
-  expect_refusal(w, FILES "mounts = ['/srv/files:/files:ro']\n" MASK, WISH "}", 422, "export writes to");
+  expect_refusal(w, FILES "mounts = ['/srv/files:/files:ro']\n" MASK, WISH "}", 422, "db mounts the host path /srv/files");
+  expect_refusal(w, FILES "mounts = ['/run/postgresql:/sockets:ro']\n" MASK, WISH "}", 422, "would read unmasked");
+  create(w, FILES "mounts = ['/etc/localtime:/etc/localtime:ro']\n" MASK);
 }
 
 static void record_deploy(struct world *w, int64_t ended_ms) {
@@ -353,7 +347,7 @@ static void an_expired_preview_gets_nothing(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(a_hook_may_dump_to_an_empty_volume, setup, world_teardown),
-      cmocka_unit_test_setup_teardown(a_bind_mount_that_a_job_fills_is_refused, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(read_only_bind_mounts_are_refused_too, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_backup_from_before_a_deploy_is_refused, setup, world_teardown),
       cmocka_unit_test_setup_teardown(the_cleanup_of_a_database_needs_disk_space, setup, world_teardown),
       cmocka_unit_test_setup_teardown(unsafe_requests_are_refused, setup, world_teardown),

@@ -1,0 +1,150 @@
+/* Rollbacks must not silently weaken masking or access restrictions. */
+#include "orca-apiserver/deploy/edits/reverted_masking.h"
+#include "tests/unit/apiserver/deploys/checkpoint_world.h"
+
+#define MASKED(image, mask, more) "{'project':'shop','name':'web'," more "'image':'" image "','preview':{'mask':['" mask "']}}"
+#define RESTRICTED(version, rules) APP_WITH(version, "'domains':['a.test'],'proxy':{" rules "},")
+
+static bool masking_is_refused(struct world *w, const char *name) {
+  struct err err;
+  return reverted_masking_check(&w->api.cache, service(w, name), &err) < 0;
+}
+
+static void rollbacks_without_data_do_not_weaken_masking(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP_WITH("2", "'preview':{'mask':['mask']},"), COMPLETE);
+  call(w, "POST", "/api/v1/services/web/rollback", 200);
+  assert_true(masking_is_refused(w, "web"));
+
+  deploy_image(w, "x:2");
+  assert_int_equal(api_deployed_spec(&w->api.cache, "shop", "web")->preview->n_mask, 1);
+  assert_false(masking_is_refused(w, "web"));
+
+  end_rollout(w, "web", ROLLED_BACK);
+  assert_true(masking_is_refused(w, "web"));
+
+  deploy(w, "?atomic", APP("4") "," SERVICE("worker", "'depends_on':['db'],'env':{'V':'1'},'preview':{'mask':['mask']}"));
+  take_checkpoints(w);
+  end_rollout(w, "web", ROLLED_BACK);
+  assert_true(masking_is_refused(w, "worker"));
+}
+
+static void reverted_masking_rules_are_distrusted_until_the_next_deploy(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP_WITH("2", "'preview':{'mask':['mask']},"), COMPLETE);
+  start_rollback(w);
+  end_instance(w, "worker");
+  advance(w);
+  assert_true(masking_is_refused(w, "web"));
+  assert_false(masking_is_refused(w, "db"));
+
+  deploy(w, "", APP_WITH("1", "'preview':{'mask':['mask']},"));
+  assert_false(masking_is_refused(w, "web"));
+}
+
+static void redeploy_by_webhook(struct world *w) {
+  uint64_t mod;
+  struct err err;
+  struct storec_txn *txn = storec_txn_new();
+  AUTO_PB Model__Service *web = api_copy_or_new(api_cache_service(&w->api.cache, "shop", "web", &mod), &model__service__descriptor);
+  assert_int_equal(api_redeploy(&w->api.writer, "webhook", web, txn, NULL, &err), 0);
+  api_put_service(txn, mod, web);
+  world_commit(w, txn, api_ignore_commit, NULL);
+}
+
+/* The unrelated changes displace the earlier revisions and field origins. */
+static void expect_refusal_until_accepted(struct world *w) {
+  struct storec_txn *txn = storec_txn_new();
+  deploys_forget_project(&w->api.cache, "shop", txn);
+  world_commit(w, txn, api_ignore_commit, NULL);
+  assert_true(masking_is_refused(w, "web"));
+
+  redeploy_by_webhook(w);
+  assert_true(masking_is_refused(w, "web"));
+
+  for (int i = 0; i < 60; i++) {
+    AUTO_FREE char *spec = xasprintf(MASKED("x:1", "old", "'env':{'V':'%d'},"), i);
+    roll_out(w, spec, COMPLETE);
+    assert_true(masking_is_refused(w, "web"));
+  }
+
+  call(w, "POST", "/api/v1/services/web/redeploy", 200);
+  assert_false(masking_is_refused(w, "web"));
+  redeploy_by_webhook(w);
+  assert_false(masking_is_refused(w, "web"));
+}
+
+static void only_a_user_accepts_rules_that_an_atomic_deploy_reverted(void **state) {
+  struct world *w = *state;
+  roll_out(w, MASKED("x:1", "old", ""), COMPLETE);
+  deploy(w, "?atomic", MASKED("x:1", "new", "") "," WORKER("worker", "2"));
+  take_checkpoints(w);
+  end_rollout(w, "worker", ROLLED_BACK);
+  expect_refusal_until_accepted(w);
+}
+
+static void only_a_user_accepts_a_restored_image(void **state) {
+  struct world *w = *state;
+  roll_out(w, MASKED("x:1", "old", ""), COMPLETE);
+  roll_out(w, MASKED("x:2", "old", ""), COMPLETE);
+  call(w, "POST", "/api/v1/services/web/rollback?to=2", 200);
+  expect_refusal_until_accepted(w);
+}
+
+static void a_new_image_replaces_the_restored_one(void **state) {
+  struct world *w = *state;
+  roll_out(w, MASKED("x:1", "old", ""), COMPLETE);
+  roll_out(w, MASKED("x:2", "old", ""), ROLLED_BACK);
+  roll_out(w, MASKED("x:1", "old", ""), COMPLETE);
+  assert_true(masking_is_refused(w, "web"));
+
+  deploy_image(w, "x:3");
+  assert_false(masking_is_refused(w, "web"));
+}
+
+/* change: NULL if the rollback must not warn. */
+static void expect_access_note(struct world *w, const char *revision, const char *change) {
+  AUTO_JSON json_t *reply = answer_to(w, "POST", "/api/v1/services/web/rollback", "secret-admin", NULL, "to", revision, 200);
+  if (change)
+    assert_non_null(strstr(json_text(reply, "note"), change));
+  else
+    assert_null(strstr(json_text(reply, "note"), "more clients"));
+  end_rollout(w, "web", COMPLETE);
+}
+
+static void a_plain_rollback_reports_only_wider_access(void **state) {
+  struct world *w = *state;
+  roll_out(w, RESTRICTED("2", "'allow':['10.0.0.0/8']"), COMPLETE);
+  roll_out(w, RESTRICTED("3", "'allow':['10.0.0.0/16'],'basic_auth':'${secrets.KEY}'"), COMPLETE);
+
+  expect_access_note(w, "2", "web (`proxy.allow` is replaced, `proxy.basic_auth` is removed)");
+  expect_access_note(w, "3", NULL);
+  expect_access_note(w, "1", "`proxy.allow` is removed");
+  expect_access_note(w, "2", NULL);
+}
+
+static void an_atomic_revert_reports_wider_access(void **state) {
+  struct world *w = *state;
+  roll_out(w, RESTRICTED("2", "'allow':['10.0.0.0/8']"), COMPLETE);
+  deploy(w, "?atomic", RESTRICTED("2", "'allow':['10.0.0.0/16']") "," WORKER("worker", "2"));
+  take_checkpoints(w);
+  end_rollout(w, "worker", ROLLED_BACK);
+
+  size_t count;
+  AUTO_FREE const Model__Deploy **all = deploys_by_age(&w->api.cache, &count);
+  const Model__DeployedService *entry = deploy_find_service(all[0], "shop", "web");
+  assert_true(entry->n_notes && strstr(entry->notes[0], "`proxy.allow` is replaced"));
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      SHOP_TEST(rollbacks_without_data_do_not_weaken_masking),
+      SHOP_TEST(reverted_masking_rules_are_distrusted_until_the_next_deploy),
+      SHOP_TEST(only_a_user_accepts_rules_that_an_atomic_deploy_reverted),
+      SHOP_TEST(only_a_user_accepts_a_restored_image),
+      SHOP_TEST(a_new_image_replaces_the_restored_one),
+      SHOP_TEST(a_plain_rollback_reports_only_wider_access),
+      SHOP_TEST(an_atomic_revert_reports_wider_access),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
