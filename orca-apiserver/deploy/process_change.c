@@ -8,7 +8,7 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
-#include "orca-apiserver/deploy/edits/reverted_masking.h"
+#include "orca-apiserver/deploy/origins/reverted_masking.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/rollback_checks.h"
 #include "orca-apiserver/deploy/rollout_verdicts.h"

@@ -10,7 +10,7 @@
 #include "orca-apiserver/deploy/deploy_jobs.h"
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
-#include "orca-apiserver/deploy/edits/reverted_masking.h"
+#include "orca-apiserver/deploy/origins/reverted_masking.h"
 #include "orca-apiserver/deploy/process_change.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/state/wanted_replicas.h"

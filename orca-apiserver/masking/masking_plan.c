@@ -10,7 +10,7 @@
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/deploy/previews/preview_files.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
-#include "orca-apiserver/deploy/edits/reverted_masking.h"
+#include "orca-apiserver/deploy/origins/reverted_masking.h"
 #include "orca-apiserver/state/backups/backup_parts.h"
 
 #define MASK_TIMEOUT_MS (UINT64_C(3600) * 1000)

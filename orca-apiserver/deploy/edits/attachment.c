@@ -10,7 +10,7 @@
 #include "common/spec/spec.h"
 #include "common/spec/spec_networks.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/deploy/edits/declared_spec.h"
+#include "orca-apiserver/deploy/origins/declared_spec.h"
 
 struct secret_check {
   const struct api_cache *cache;

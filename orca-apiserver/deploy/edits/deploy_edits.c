@@ -7,10 +7,10 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/rules/spec_inherit.h"
-#include "orca-apiserver/deploy/edits/declared_spec.h"
+#include "orca-apiserver/deploy/origins/declared_spec.h"
 #include "orca-apiserver/deploy/edits/edit_report.h"
 #include "orca-apiserver/deploy/edits/kept_edits.h"
-#include "orca-apiserver/deploy/edits/reverted_masking.h"
+#include "orca-apiserver/deploy/origins/reverted_masking.h"
 #include "orca-apiserver/deploy/edits/unset_variables.h"
 #include "orca-apiserver/state/volumes/seed_versions.h"
 

@@ -6,7 +6,7 @@
 #define ORCA_APISERVER_DEPLOY_EDITS_H
 
 #include "orca-apiserver/deploy/deploy_plan.h"
-#include "orca-apiserver/deploy/edits/field_origins.h"
+#include "orca-apiserver/deploy/origins/field_origins.h"
 #include "orca-apiserver/rest/api.h"
 
 struct deploy_edits {

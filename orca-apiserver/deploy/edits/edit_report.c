@@ -6,7 +6,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/edits/spec_fields.h"
-#include "orca-apiserver/deploy/edits/declared_spec.h"
+#include "orca-apiserver/deploy/origins/declared_spec.h"
 #include "orca-apiserver/state/volumes/seed_versions.h"
 
 /* groups: {SUFFIX: {VERB: "FIELD, FIELD"}}, so that fields with the same outcome share a message. */

@@ -3,7 +3,7 @@
 #define ORCA_APISERVER_EDIT_REPORT_H
 
 #include "common/buf.h"
-#include "orca-apiserver/deploy/edits/field_origins.h"
+#include "orca-apiserver/deploy/origins/field_origins.h"
 #include "orca-apiserver/state/cache.h"
 
 /* Returns an array of messages, which the caller decrefs. current: the revision that the deploy replaces. */

@@ -7,8 +7,8 @@
 #include "common/json.h"
 #include "common/spec/edits/spec_fields.h"
 #include "common/spec/spec.h"
-#include "orca-apiserver/deploy/edits/declared_spec.h"
-#include "orca-apiserver/deploy/edits/field_origins.h"
+#include "orca-apiserver/deploy/origins/declared_spec.h"
+#include "orca-apiserver/deploy/origins/field_origins.h"
 #include "orca-apiserver/deploy/edits/reverted_edits.h"
 
 const char *kept_edits_remedy(bool from_repository) {

@@ -9,7 +9,7 @@
 #include "common/spec/engines/connection.h"
 #include "common/spec/volume_record.h"
 #include "common/string_match.h"
-#include "orca-apiserver/deploy/edits/field_origins.h"
+#include "orca-apiserver/deploy/origins/field_origins.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/volumes/seed_versions.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"

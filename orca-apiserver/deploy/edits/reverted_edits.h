@@ -3,7 +3,7 @@
 #ifndef ORCA_APISERVER_DEPLOY_EDITS_REVERTED_EDITS_H
 #define ORCA_APISERVER_DEPLOY_EDITS_REVERTED_EDITS_H
 
-#include "orca-apiserver/deploy/edits/declared_spec.h"
+#include "orca-apiserver/deploy/origins/declared_spec.h"
 
 /* Returns `running`, a result of declared_json(), with those edits. The caller decrefs it. */
 json_t *reverted_edits_restore(const struct api_cache *cache, const struct declared *current, json_t *running);

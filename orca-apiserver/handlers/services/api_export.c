@@ -1,6 +1,6 @@
 /* GET /export: the declared configuration of all services and jobs, with the origins of their fields. */
 #include "common/cleanup.h"
-#include "orca-apiserver/deploy/edits/declared_spec.h"
+#include "orca-apiserver/deploy/origins/declared_spec.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/repositories/repository_link.h"

@@ -5,7 +5,7 @@
 #include "common/spec/import/secret_hints.h"
 #include "common/spec/pairs.h"
 #include "orca-apiserver/deploy/deployed_secrets.h"
-#include "orca-apiserver/deploy/edits/declared_spec.h"
+#include "orca-apiserver/deploy/origins/declared_spec.h"
 #include "orca-apiserver/deploy/edits/unset_variables.h"
 #include "tests/fuzz/fuzz.h"
 

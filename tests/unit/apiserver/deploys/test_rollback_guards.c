@@ -1,5 +1,5 @@
 /* Rollbacks must not silently weaken masking or access restrictions. */
-#include "orca-apiserver/deploy/edits/reverted_masking.h"
+#include "orca-apiserver/deploy/origins/reverted_masking.h"
 #include "tests/unit/apiserver/deploys/checkpoint_world.h"
 
 #define MASKED(image, mask, more) "{'project':'shop','name':'web'," more "'image':'" image "','preview':{'mask':['" mask "']}}"

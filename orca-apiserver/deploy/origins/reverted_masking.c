@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/edits/reverted_masking.h"
+#include "orca-apiserver/deploy/origins/reverted_masking.h"
 
 #include <string.h>
 
@@ -7,8 +7,8 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/rollout/checkpoint_gate.h"
-#include "orca-apiserver/deploy/edits/declared_spec.h"
-#include "orca-apiserver/deploy/edits/field_origins.h"
+#include "orca-apiserver/deploy/origins/declared_spec.h"
+#include "orca-apiserver/deploy/origins/field_origins.h"
 #include "orca-apiserver/state/dependencies/service_dependencies.h"
 
 static const Model__PreviewRules *rules_of(const Model__ServiceSpec *spec) {

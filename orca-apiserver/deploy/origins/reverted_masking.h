@@ -1,7 +1,7 @@
 /* A rollback can restore a masking command that does not cover the data of a later revision. Rollbacks do not change a service's field origins,
  * so the newest entries identify the rules that were deployed last. Threads: pure functions of the cache. */
-#ifndef ORCA_APISERVER_DEPLOY_EDITS_REVERTED_MASKING_H
-#define ORCA_APISERVER_DEPLOY_EDITS_REVERTED_MASKING_H
+#ifndef ORCA_APISERVER_DEPLOY_ORIGINS_REVERTED_MASKING_H
+#define ORCA_APISERVER_DEPLOY_ORIGINS_REVERTED_MASKING_H
 
 #include "orca-apiserver/state/records.h"
 

@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/edits/field_origins.h"
+#include "orca-apiserver/deploy/origins/field_origins.h"
 
 #include <assert.h>
 #include <string.h>

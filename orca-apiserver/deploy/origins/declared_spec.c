@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/edits/declared_spec.h"
+#include "orca-apiserver/deploy/origins/declared_spec.h"
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
