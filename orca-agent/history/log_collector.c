@@ -486,10 +486,11 @@ static void add_collector(struct log_collectors *all, const struct agent_instanc
 static void follow_container(struct log_collector *c) {
   const struct agent_instance *i = agent_core_find(c->all->agent->core, c->instance);
   bool was_gone = c->gone;
-  c->gone = !i || !has_history(i) || strcmp(i->c.id, c->container) != 0;
-  if (c->gone && !was_gone)
+  bool is_gone = !i || !has_history(i) || strcmp(i->c.id, c->container) != 0;
+  c->gone = is_gone;
+  if (is_gone && !was_gone)
     log_collector_drain(c);
-  if (c->gone || (!was_gone && i->c.state == c->state && i->c.started_ns == c->started_ns))
+  if (is_gone || (!was_gone && i->c.state == c->state && i->c.started_ns == c->started_ns))
     return;
 
   c->state = i->c.state;

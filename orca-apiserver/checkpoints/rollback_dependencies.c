@@ -34,8 +34,10 @@ static void visit(void *arg, const struct dependency *dependency) {
     return;
 
   const struct workload *needed = workloads_find(&s->plan->all, dependency->revision->name);
-  if (!needed)
+  if (!needed) {
     s->client->missing = dependency->revision->spec;
+    return;
+  }
 
   for (size_t i = 0; i < s->plan->count; i++)
     if (s->plan->items[i].workload == needed)
