@@ -205,6 +205,21 @@ static const Model__Instance *service_instance(const struct attempt *a, const ch
   return NULL;
 }
 
+/* A node that fails with a dependency also makes the change fail, often before the cluster detects it. Returns false while it waits for the node. */
+static bool confirm_failure(const struct attempt *a, const Model__RehearsedService *dependency) {
+  const Model__Instance *instance = service_instance(a, dependency->name);
+  if (!instance || a->operation->rehearsal->result != REHEARSAL(FAILED))
+    return true;
+
+  struct task_result probe = task_log(a->round->tasks, a->operation, instance, LOG_LINES);
+  if (probe.state == TASK_FAILED) {
+    AUTO_FREE char *reason = xasprintf("%s/%s became unreachable in the sandbox on %s (%s): check `orcactl nodes`, then retry", dependency->project,
+                                       dependency->name, instance->node, probe.error);
+    rehearsal_reject(a->operation, REHEARSAL(INCONCLUSIVE), reason);
+  }
+  return probe.state != TASK_PENDING;
+}
+
 /* Returns false while it waits for a log. */
 static bool complete_report(const struct attempt *a, Model__RehearsedService *report) {
   const struct api_cache *cache = a->round->cache;
@@ -213,6 +228,9 @@ static bool complete_report(const struct attempt *a, Model__RehearsedService *re
     return false;
 
   Model__OperationState state = step_of(a, REHEARSAL_STEP_START, report)->state;
+  if (!report->changed && state == OPERATION(SUCCEEDED) && !confirm_failure(a, report))
+    return false;
+
   const Model__Instance *instance = report->changed || state == OPERATION(FAILED) ? service_instance(a, report->name) : NULL;
   struct task_result log =
       instance ? task_log(a->round->tasks, a->operation, instance, LOG_LINES) : (struct task_result){.state = TASK_SUCCEEDED, .log = ""};

@@ -5,6 +5,7 @@ import pathlib
 import shutil
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from backups import PROGRAMS, container, in_background, read, write
@@ -389,3 +390,22 @@ def test_an_automatic_update_skips_an_image_that_fails(cluster):
         wait_for(lambda: [one["state"] for one in c.api("GET", "/api/v1/deploys").json()["deploys"]] == ["ended"] * 2, 60, every=0.5)
         assert read(c, name="app") == "row\nmigrated"
         assert [one["rehearsal"]["result"] for one in rehearsals(c)] == ["failed", "passed"]
+
+
+@pytest.mark.long
+def test_a_change_is_not_blamed_while_its_dependency_is_unreachable(cluster):
+    def is_migrating():
+        return any("release command" in step["detail"] for one in rehearsals(c) for step in one["steps"])
+
+    c, n2 = cluster, cluster.join("n2")
+    store = app(more='placement.node = "n2"').replace('"app"', '"store"').replace("data:/data", "store:/data")
+    more = 'depends_on = ["store"]\nplacement.node = "n1"'
+    c.deploy("shop", store + app(more=more))
+
+    with ThreadPoolExecutor(1) as pool:
+        planning = pool.submit(plan, c, store + app("sleep 8; exit 3", more=more))
+        wait_for(lambda: planning.done() or is_migrating(), 120, every=0.3)
+        with n2.frozen("agent"):
+            error = planning.result(timeout=200)["error"]
+
+    assert error.startswith("could not rehearse: shop/store became unreachable in the sandbox on n2")
