@@ -15,18 +15,29 @@ static bool has_file(const char *volume, const char *name) {
   return lstat(path, &st) == 0;
 }
 
-static int remove_etcd(const char *volume, struct err *err) {
-  AUTO_FREE char *path = xasprintf("%s/etcd", volume);
-  if (has_file(volume, "etcd") && file_remove_tree(path) < 0)
+static int remove_entry(const char *volume, const char *name, struct err *err) {
+  AUTO_FREE char *path = xasprintf("%s/%s", volume, name);
+  if (has_file(volume, name) && file_remove_tree(path) < 0)
     return err_errno(err, errno, "removing %s", path);
   return 0;
+}
+
+static int put_marker(const char *volume, const char *name, struct err *err) {
+  if (remove_entry(volume, name, err) < 0)
+    return -1;
+
+  AUTO_FREE char *path = xasprintf("%s/%s", volume, name);
+  AUTO_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+  return fd < 0 ? err_errno(err, errno, "creating %s", path) : 0;
 }
 
 int snapshot_postgres_seal(const char *volume, struct err *err) {
   if (!has_file(volume, "data/global/pg_control") || has_file(volume, "data/standby.signal") || has_file(volume, "data/backup_label"))
     return err_set(err, ERR_CONFLICT, "the PostgreSQL member is not the primary: retry when `orcactl db status` shows one");
 
-  return remove_etcd(volume, err);
+  if (remove_entry(volume, "etcd", err) < 0)
+    return -1;
+  return put_marker(volume, "only-copy", err);
 }
 
 int snapshot_postgres_check_image(const char *volume, struct err *err) {
@@ -40,12 +51,8 @@ int snapshot_postgres_check_image(const char *volume, struct err *err) {
 
 /* The request is a file in place of etcd's directory. An image that does not understand it cannot start, and so cannot damage the archive. */
 int snapshot_postgres_request_rollback(const char *volume, struct err *err) {
-  if (remove_etcd(volume, err) < 0)
-    return -1;
   if (!has_file(volume, "data")) /* Docker sets the owner of a volume only while it is empty */
-    return 0;
+    return remove_entry(volume, "etcd", err);
 
-  AUTO_FREE char *path = xasprintf("%s/etcd", volume);
-  AUTO_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-  return fd < 0 ? err_errno(err, errno, "creating %s", path) : 0;
+  return put_marker(volume, "etcd", err);
 }

@@ -4,7 +4,7 @@
 
 #include "common/err.h"
 
-/* Fails unless the copy is a primary's. Deletes its etcd data, so that it can start without the other members. */
+/* Fails unless the copy is a primary's. Deletes its etcd data and marks it as the only copy, so that it can start without other members. */
 int snapshot_postgres_seal(const char *volume, struct err *err);
 
 /* Fails with ERR_UNSUPPORTED if the member's image could not complete a rollback. */

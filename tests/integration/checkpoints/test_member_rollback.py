@@ -14,7 +14,7 @@ from orca import BIN, ROOT, docker, wait_for
 sys.path.insert(0, str(ROOT / "orcactl/templates/postgres/image"))
 
 from orca_postgres import timelines  # noqa: E402
-from orca_postgres.guards import EtcdState, Facts, plan_rollback  # noqa: E402
+from orca_postgres.guards import EtcdState, Facts, etcd_is_abandoned, plan_empty_etcd, plan_rollback  # noqa: E402
 from orca_postgres.settings import Failure  # noqa: E402
 
 VOLUME = "data+postgres"
@@ -32,6 +32,27 @@ def test_only_the_member_with_the_most_wal_continues():
     assert starters([2, 8, 0], [2, 8, 1], [2, 8, 1]) == ["db-2"]
     assert starters([2, 8, 1], [], [2, 7, 1]) == []
     assert starters([0, 0, 0], None, None) == []
+
+
+def test_the_only_copy_needs_a_majority_of_empty_members():
+    me = Facts("db-1", EtcdState("a"), "standby", rolling_back=True, wal_position=[1, 5, 1])
+    majority = {"db-2": Facts("db-2", EtcdState("b")), "db-3": None}
+
+    assert plan_empty_etcd(me, majority, True).founders == {"db-1": "a", "db-2": "b"}
+    assert plan_rollback(me, majority, True).action == "start"
+    for plan in (plan_empty_etcd, plan_rollback):
+        assert plan(me, majority, False).action == "wait"
+        assert plan(me, majority | {"db-2": None}, True).action == "wait"
+        assert plan(me, majority | {"db-2": Facts("db-2", EtcdState("b"), "standby")}, True).action == "wait"
+
+
+def test_a_member_leaves_an_etcd_that_the_majority_never_joined():
+    founders = {"db-1": "a", "db-2": "b", "db-3": "c"}
+    first, second = (Facts(name, EtcdState(founders[name], "majority", {"db-1": "a", "db-2": "b"})) for name in ("db-1", "db-2"))
+    third = Facts("db-3", EtcdState("c", "all", founders))
+
+    assert etcd_is_abandoned(third, {"db-1": first, "db-2": second})
+    assert not etcd_is_abandoned(first, {"db-2": second, "db-3": third})
 
 
 def test_a_restore_follows_the_branch_that_was_active_at_its_time():
@@ -81,10 +102,15 @@ class Members:
             return passes(json.loads(docker("exec", name, "orca-postgres", "status", check=False)))
         wait_for(check, 240, every=3, message=message)
 
+    def add_member(self, volume):
+        member = f"db-{len(self.names) + 1}"
+        self.volumes.append(volume)
+        self.names.append(self.run(volume, member, ["--network", self.network, "--network-alias", member], "POSTGRES_MEMBERS=3", "PGBACKREST_STANZA=db"))
+
     def start(self, volumes):
-        self.volumes = volumes
-        self.names = [self.run(volume, f"db-{n}", ["--network", self.network, "--network-alias", f"db-{n}"], "POSTGRES_MEMBERS=3", "PGBACKREST_STANZA=db")
-                      for n, volume in enumerate(volumes, 1)]
+        self.volumes, self.names = [], []
+        for volume in volumes:
+            self.add_member(volume)
         self.wait_until_well()
 
     def wait_until_well(self):
@@ -216,3 +242,28 @@ def test_a_rollback_waits_for_the_archive_and_survives_a_crash(members):
     start(copy)
     m.wait_until_well()
     assert m.sql(ROWS) == m.restored_rows("latest") == "a"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_a_rollback_continues_without_a_lost_replica(members):
+    m, copy = members, members.empty()
+    m.start([m.empty() for _ in range(3)])
+    m.wait(m.names[0], lambda status: status["archive"]["backups"], "the first backup exists")
+    m.sql("create table rows as select 'a' as name")
+    tool("restore", m.snapshot(), copy)
+    m.insert("b")
+    after_the_last_write = m.moment()
+    docker("stop", "-t", "50", *m.names)
+
+    m.volumes, m.names = [], []
+    m.add_member(copy)
+    m.add_member(m.empty())
+    m.wait(m.names[0], lambda status: all(one["ready"] for one in status["members"][:2]), "two members are ready")
+    m.insert("c")
+
+    m.add_member(m.empty())
+    m.wait_until_well()
+    m.expect("a c")
+    assert not (copy / VOLUME / "only-copy").exists()
+    assert m.restored_rows(after_the_last_write) == "a b"

@@ -12,7 +12,7 @@ from typing import Any, Optional
 
 from .guards import Peers
 from .settings import DATA, RUN, VOLUME, Failure
-from .tools import run, sql, write
+from .tools import run, say, sql, write
 
 GAP = VOLUME / "archive-gap"  # exists from when WAL was dropped until the next backup
 MARKER = VOLUME / "archive-marker"
@@ -132,6 +132,14 @@ def flush() -> None:
     """Returns when the archive has everything up to now. A recovery to a time ends at the first commit after it, so this makes one."""
     sql("select txid_current()")
     run("pgbackrest", "check", timeout=90)
+
+
+def record_shutdown_time() -> None:
+    """A data rollback may end this timeline, and a recovery cannot reach a time after its last commit."""
+    try:
+        sql("select txid_current()", timeout=3)
+    except Failure as error:
+        say(f"cannot record the shutdown time in the WAL: {error}")
 
 
 def back_up() -> Any:

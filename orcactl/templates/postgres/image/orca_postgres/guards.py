@@ -1,7 +1,8 @@
 """When a member may begin something new. Pure functions.
 
 etcd and Patroni both take an empty folder for a new cluster. After the loss of a disk that would give a second etcd, or an empty database beside the
-real one. So members ask each other what they have, and begin anew only if all have answered."""
+real one. So members ask each other what they have, and begin anew only if all have answered. The exception is a member with the only copy
+of a snapshot, which needs a majority."""
 from dataclasses import dataclass, field
 from typing import Literal, Optional
 
@@ -40,7 +41,15 @@ def _silent(peers: Peers) -> Optional[Plan]:
     return Plan("wait", f"waiting for a response from {', '.join(names)}") if names else None
 
 
-def plan_empty_etcd(me: Facts, peers: Peers) -> Plan:
+def _silent_unless_empty(peers: Peers, has_only_copy: bool) -> Optional[Plan]:
+    responding = [peer for peer in peers.values() if peer]
+    is_majority = len(responding) + 1 > (len(peers) + 1) // 2
+    if has_only_copy and is_majority and all(peer.data == "none" for peer in responding):
+        return None
+    return _silent(peers)
+
+
+def plan_empty_etcd(me: Facts, peers: Peers, has_only_copy: bool = False) -> Plan:
     started = [peer for peer in peers.values() if peer and peer.etcd.token]
     for peer in started:
         if peer.etcd.founders.get(me.name) == me.etcd.nonce:
@@ -50,12 +59,16 @@ def plan_empty_etcd(me: Facts, peers: Peers) -> Plan:
             return Plan("join", through=peer)
     if started:
         return Plan("wait", "waiting for the other members to reach etcd quorum")
-    return _silent(peers) or Plan("found", founders={one.name: one.etcd.nonce for one in [me, *peers.values()] if one})
+
+    # An unreachable member joins later. As a founder, it would hold etcd at cluster version 3.0, which Patroni cannot use.
+    founders = {one.name: one.etcd.nonce for one in [me, *peers.values()] if one}
+    return _silent_unless_empty(peers, has_only_copy) or Plan("found", founders=founders)
 
 
 def etcd_is_abandoned(me: Facts, peers: Peers) -> bool:
     """Whether so many members have lost their part of this etcd that it can never have a majority again."""
-    gone = [peer for peer in peers.values() if peer and peer.etcd.token != me.etcd.token and me.etcd.founders.get(peer.name) != peer.etcd.nonce]
+    outside = [peer for peer in peers.values() if peer and peer.etcd.token != me.etcd.token]
+    gone = [peer for peer in outside if peer.etcd.token or me.etcd.founders.get(peer.name) != peer.etcd.nonce]
     count = len(peers) + 1
     return count - len(gone) <= count // 2
 
@@ -82,9 +95,9 @@ def plan_unknown_database(me: Facts, peers: Peers, is_first: bool) -> Plan:
                 "restore the archive, or run `orca-postgres accept` on the member whose data you want to keep")
 
 
-def plan_rollback(me: Facts, peers: Peers) -> Plan:
+def plan_rollback(me: Facts, peers: Peers, has_only_copy: bool = False) -> Plan:
     """The members may have stopped during a switchover, so their roles mean nothing. The one with the most WAL has every acknowledged commit."""
-    silent = _silent(peers)
+    silent = _silent_unless_empty(peers, has_only_copy)
     if silent:
         return silent
     if not any(me.wal_position):

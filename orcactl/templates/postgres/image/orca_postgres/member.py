@@ -19,6 +19,7 @@ ACCEPTED = RUN / "accepted"
 ETCD_CRASHES = 5  # in a row, after which its data counts as damaged
 ETCD_PATIENCE = 20  # seconds without a majority, before the members are asked whether one can come back
 PATRONI_STARTUP_TIMEOUT = 180  # seconds until its first response; a busy server needs longer than the liveness probe allows
+ROLLBACK_PEER_TIMEOUT = 30  # seconds for all members to start, before a majority continues without the others
 ARCHIVE_INTERVAL = 10  # seconds
 ARCHIVE_VERDICT_LASTS = 180  # seconds; a folder whose server is gone may never answer
 BACKUP_PAUSE = 60  # seconds after one has failed
@@ -61,6 +62,7 @@ class Member:
         self.settings_applied = False
         self.marker = ""
         self.wal_position: list[int] = []
+        self.peer_deadline = time.monotonic() + ROLLBACK_PEER_TIMEOUT
         self.backup: Optional[threading.Thread] = None
         self.backup_error = ""
         self.archive_verdict = ("", time.monotonic())
@@ -103,7 +105,7 @@ class Member:
         if self.etcd.state.token:
             return self.etcd.resume()
         peers = self.peers()
-        plan = guards.plan_empty_etcd(self.facts(), peers)
+        plan = guards.plan_empty_etcd(self.facts(), peers, rollback.ONLY_COPY.exists() and time.monotonic() > self.peer_deadline)
         has_primary = any(one and one.data == "primary" for one in [self.facts(), *peers.values()])
         if plan.action == "found" and self.patroni_process and peers and not has_primary:
             raise Failure("etcd has lost its data: restarting, since Patroni might promote this replica although it lacks commits")
@@ -153,7 +155,7 @@ class Member:
                 rollback.discard_data()
                 return ""
 
-            plan = guards.plan_rollback(self.facts(), self.peers())
+            plan = guards.plan_rollback(self.facts(), self.peers(), rollback.ONLY_COPY.exists())
             if plan.action == "wait":
                 return plan.why
             newest = timelines.Repository(variable("PGBACKREST_STANZA")).newest_timeline() if archive.is_wanted() else 0
@@ -162,6 +164,7 @@ class Member:
 
         self.note("database", "completing the data rollback")
         rollback.start_new_timeline(newest)
+        ACCEPTED.touch()
         return ""
 
     def keep_database(self) -> None:
@@ -309,6 +312,8 @@ class Member:
     def stop(self) -> None:
         """What does not end here ends with the container: beside a Patroni that hangs, PostgreSQL must not run on."""
         if self.patroni_process and self.patroni_process.poll() is None and not self.why_not_live():
+            if archive.is_wanted() and patroni.is_primary():
+                archive.record_shutdown_time()
             if self.settings.peers and patroni.is_primary():
                 self.hand_over()
             self.patroni_process.terminate()

@@ -16,6 +16,7 @@ from .tools import run, sql, sync_folder, write
 SUPPORTED = VOLUME / "supports-rollback"  # orca takes no checkpoint without this file
 REQUEST = VOLUME / "etcd"  # orca puts a file in place of this directory
 PENDING = VOLUME / "rollback-pending"
+ONLY_COPY = VOLUME / "only-copy"  # the snapshot has no other member's data
 WAL = DATA / "pg_wal"
 ARCHIVE_STATUS = WAL / "archive_status"
 DUPLICATE_ERROR = "[045]"  # pgBackRest has a different file with this name
@@ -26,6 +27,9 @@ def accept_request() -> None:
         SUPPORTED.touch()
     if REQUEST.is_file():
         REQUEST.rename(PENDING)
+        sync_folder(VOLUME)
+    if ONLY_COPY.exists() and not PENDING.exists():  # a sandbox or preview starts on the snapshot
+        ONLY_COPY.unlink()
         sync_folder(VOLUME)
 
 
@@ -81,6 +85,7 @@ def _archive_new_timeline(newest: int) -> None:
 
 def _finish() -> None:
     PENDING.unlink()
+    ONLY_COPY.unlink(missing_ok=True)
     sync_folder(VOLUME)
 
 
