@@ -119,6 +119,7 @@ void agent_notify_peers(struct agent *a) {
   if (a->notified_seq != a->core.status_seq) {
     a->notified_seq = a->core.status_seq;
     subsystems_changed(&a->subsystems);
+    sandbox_guard_follow(a->subsystems.sandbox_guard);
   }
 
   volume_tasks_step(&a->subsystems.volumes);

@@ -192,6 +192,7 @@ static int open_backups(struct subsystems *all, struct err *err) {
   (void)err;
 
   all->snapshots.store = snapshot_store_open(agent->loop, agent->docker, agent->core);
+  all->sandbox_guard = sandbox_guard_open(agent);
   all->backups.relay = backup_relay_open(&all->backups);
   all->backups.image_backup = image_backup_open(&images);
   return 0;
@@ -199,6 +200,7 @@ static int open_backups(struct subsystems *all, struct err *err) {
 
 static void close_backups(struct subsystems *all) {
   snapshot_free(all->backups.snapshot);
+  sandbox_guard_close(all->sandbox_guard);
   snapshot_store_close(all->snapshots.store);
   image_backup_close(all->backups.image_backup);
   backup_relay_close(all->backups.relay);

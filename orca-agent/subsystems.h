@@ -11,6 +11,7 @@
 #include "orca-agent/images/image_prefetch.h"
 #include "orca-agent/keeper/keeper_rpc.h"
 #include "orca-agent/pushes/layer_upload.h"
+#include "orca-agent/snapshots/sandbox_guard.h"
 #include "orca-agent/snapshots/snapshot.h"
 #include "orca-agent/volumes/volume_context.h"
 
@@ -51,6 +52,7 @@ struct subsystems {
 
   struct volume_context volumes;
   struct snapshot_context snapshots;
+  struct sandbox_guard *sandbox_guard;
   struct backup_context backups;
   struct fetch_context fetches;
   struct prefetch_context prefetches;

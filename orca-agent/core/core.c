@@ -439,6 +439,10 @@ void agent_core_step(struct agent_core *core, const struct agent_event *ev, stru
     if (i)
       agent_copy(i->attached_to, sizeof i->attached_to, ev->container_id);
     break;
+  case AGENT_EV_STOP_SANDBOXES:
+    agent_stop_sandboxes(&s, ev->text);
+    reconcile_all(&s);
+    break;
   case AGENT_EV_TICK:
     core->cut_off |= core->cut_off_at && now.mono_ns >= core->cut_off_at;
     core->counted &= !core->cut_off;

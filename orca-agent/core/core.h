@@ -103,6 +103,8 @@ struct agent_instance {
 
   char attached_to[AGENT_CONTAINER_ID]; /* of an attached one-off: the container whose streams a client has; "": none */
 
+  const char *sandbox_stop; /* static; why it is killed and never started again, or NULL */
+
   bool past_restored; /* the status reported by an earlier process was restored, or there was none */
   bool checked;       /* the assigned spec is valid */
   bool prepared, recreate, gone;
@@ -250,6 +252,7 @@ enum agent_event_kind {
   AGENT_EV_MASTERS,         /* live: a master is connected; else time_ns: none is, since then (mono) */
   AGENT_EV_REPORTED,        /* a master has stored a report */
   AGENT_EV_ATTACHED,        /* instance, container_id: a client has attached to it; "": the client is gone */
+  AGENT_EV_STOP_SANDBOXES,  /* text: why; must be static */
   AGENT_EV_TICK,
 };
 

@@ -8,6 +8,8 @@
 #include "common/bus/pb.h"
 #include "common/image_ref.h"
 #include "common/mutant.h"
+#include "common/spec/sandbox_name.h"
+#include "common/spec/rollout/sandbox_stop.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_networks.h"
 #include "common/text_elide.h"
@@ -550,6 +552,28 @@ static void end_cut_off(struct agent_step *s, struct agent_instance *i) {
   }
 }
 
+void agent_stop_sandboxes(struct agent_step *s, const char *cause) {
+  for (size_t n = 0; n < s->core->count; n++)
+    if (project_is_sandbox(s->core->instances[n]->project))
+      s->core->instances[n]->sandbox_stop = cause;
+}
+
+/* Returns false if the instance only remains to be removed. Its exit is never reported, because it is no result of the program. */
+static bool keep_sandbox_stopped(struct agent_step *s, struct agent_instance *i) {
+  if ((i->want == AGENT_WANT_STOP || i->want == AGENT_WANT_NONE) && (i->c.state != AGENT_C_RUNNING || i->stop_tries))
+    return false;
+
+  agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, SANDBOX_STOPPED "%s", i->sandbox_stop);
+  if (in_backoff(s, i))
+    return true;
+
+  if (i->c.state == AGENT_C_RUNNING)
+    begin_op(s, i, AGENT_OP_KILL);
+  else if (i->c.state == AGENT_C_UNKNOWN)
+    begin_op(s, i, AGENT_OP_INSPECT);
+  return true;
+}
+
 void agent_instance_reconcile(struct agent_step *s, struct agent_instance *i) {
   i->queued = i->queued && i->op == AGENT_OP_NONE;
   if (i->op != AGENT_OP_NONE)
@@ -565,6 +589,8 @@ void agent_instance_reconcile(struct agent_step *s, struct agent_instance *i) {
     i->next_try = 0;
     i->prepared = false;
   }
+  if (i->sandbox_stop && keep_sandbox_stopped(s, i))
+    return;
   if (*i->sidecar && !agent_sidecar_may_act(s, i))
     return;
   if (i->want == AGENT_WANT_STOP || i->want == AGENT_WANT_NONE)

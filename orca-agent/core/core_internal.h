@@ -26,6 +26,7 @@ struct agent_instance *agent_instance_add(struct agent_step *s, const char *proj
 void agent_instance_free(struct agent_instance *i);
 bool agent_instance_can_be_freed(const struct agent_instance *i);
 void agent_instance_reconcile(struct agent_step *s, struct agent_instance *i);
+void agent_stop_sandboxes(struct agent_step *s, const char *cause);
 void agent_instance_op_end(struct agent_step *s, struct agent_instance *i); /* nothing is in flight any more */
 void agent_slots_run(struct agent_step *s);
 bool agent_instance_is_of_assigned(

@@ -37,7 +37,7 @@ int snapshot_postgres_seal(const char *volume, struct err *err) {
 
   if (remove_entry(volume, "etcd", err) < 0)
     return -1;
-  return put_marker(volume, "only-copy", err);
+  return put_marker(volume, SNAPSHOT_POSTGRES_ONLY_COPY, err);
 }
 
 int snapshot_postgres_check_image(const char *volume, struct err *err) {

@@ -4,6 +4,8 @@
 
 #include "common/err.h"
 
+#define SNAPSHOT_POSTGRES_ONLY_COPY "only-copy" /* a file in the volume: no other member has data in this snapshot */
+
 /* Fails unless the copy is a primary's. Deletes its etcd data and marks it as the only copy, so that it can start without other members. */
 int snapshot_postgres_seal(const char *volume, struct err *err);
 

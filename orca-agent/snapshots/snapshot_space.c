@@ -7,6 +7,7 @@
 #define RESERVE_MAX (UINT64_C(20) << 30)
 #define RESERVE_INODES_MAX 100000u
 #define CACHE_FREE_PERCENT 30u
+#define KILL_TIME_MS 3000u /* that a busy Docker may need to stop a writer */
 
 static uint64_t free_bytes(const struct statvfs *fs) {
   return (uint64_t)fs->f_bavail * fs->f_frsize;
@@ -50,4 +51,12 @@ bool snapshot_space_is_critical(const struct statvfs *fs) {
 
 bool snapshot_space_allows_cache(const struct statvfs *fs) {
   return free_bytes(fs) >= usable_bytes(fs) / 100 * CACHE_FREE_PERCENT && fs->f_favail >= fs->f_files / 100 * CACHE_FREE_PERCENT;
+}
+
+bool snapshot_space_is_running_out(const struct statvfs *fs, uint64_t *last_free) {
+  uint64_t written = *last_free > free_bytes(fs) ? *last_free - free_bytes(fs) : 0;
+  *last_free = free_bytes(fs);
+
+  bool fills_soon = written * (KILL_TIME_MS / SNAPSHOT_SPACE_POLL_MS) > free_bytes(fs);
+  return snapshot_space_is_critical(fs) || (fills_soon && !snapshot_space_allows_cache(fs));
 }

@@ -15,6 +15,11 @@ int snapshot_space_check_fd(int fd, uint64_t bytes, struct err *err);
 /* Returns whether half of the reserve is used up. Even a snapshot that is being read must be removed then. */
 bool snapshot_space_is_critical(const struct statvfs *fs);
 
+#define SNAPSHOT_SPACE_POLL_MS 100
+
+/* Returns whether the disk is critical, or low and about to fill at its current rate. Call it once per poll; *last_free is 0 at first. */
+bool snapshot_space_is_running_out(const struct statvfs *fs, uint64_t *last_free);
+
 /* Returns whether snapshots may stay as the basis of later ones. */
 bool snapshot_space_allows_cache(const struct statvfs *fs);
 

@@ -11,6 +11,7 @@
 #include "common/file.h"
 #include "common/loop.h"
 #include "orca-agent/snapshots/mirror_tree.h"
+#include "orca-agent/snapshots/snapshot_space.h"
 #include "orca-agent/volumes/change_scan.h"
 
 #define PASSES_MAX 4u
@@ -133,10 +134,49 @@ static int seal_for_rollback(const char *from, const char *to, struct err *err) 
   return seal(from, to, err);
 }
 
+static int check_space(const char *path, uint64_t bytes, struct err *err) {
+  struct statvfs fs;
+  if (statvfs(path, &fs) < 0)
+    return err_errno(err, errno, "%s", path);
+
+  return snapshot_space_check(&fs, bytes, err);
+}
+
+static int check_fits(const char *from, const char *bytes, struct err *err) {
+  struct change_scan scan = {.bytes = strtoull(bytes, NULL, 10)};
+  if (!scan.bytes && change_scan_walk(&scan, from, ".", err) < 0)
+    return -1;
+
+  return check_space(from, scan.bytes, err);
+}
+
+static int watch_space(const char *from, const char *seconds, struct err *err) {
+  uint64_t last_free = 0;
+  for (int64_t end_ms = uptime_ms() + strtoll(seconds, NULL, 10) * 1000; uptime_ms() < end_ms; usleep(SNAPSHOT_SPACE_POLL_MS * 1000)) {
+    struct statvfs fs;
+    if (statvfs(from, &fs) < 0)
+      return err_errno(err, errno, "%s", from);
+    if (snapshot_space_is_running_out(&fs, &last_free))
+      return err_set(err, ERR_NO_SPACE, "the disk is almost full");
+  }
+  return SNAPSHOT_TOOL_OK;
+}
+
+/* A member that may become a replica replaces its clone with a full copy, so reflinks save it nothing. */
+static int check_replica_space(const char *from, uint64_t bytes, struct err *err) {
+  AUTO_FREE char *volume = xasprintf("%s/volume" SNAPSHOT_DATABASE_SUFFIX, from), *marker = xasprintf("%s/" SNAPSHOT_POSTGRES_ONLY_COPY, volume);
+  if (access(volume, F_OK) < 0 || access(marker, F_OK) == 0)
+    return 0;
+
+  return check_space(volume, bytes, err);
+}
+
 static int restore(const char *from, const char *to, struct err *err) {
   struct change_scan source = {0};
   struct mirror_pass pass = {.paused = true, .write_behind = true};
   if (measure(from, to, &source, &pass, err) < 0)
+    return -1;
+  if (check_replica_space(from, pass.missing_bytes, err) < 0)
     return -1;
   if (mirror_tree(from, to, &pass, err) < 0)
     return -1;
@@ -180,6 +220,8 @@ int snapshot_tool_main(const char *work, const char *from, const char *argument)
                   {"seal", seal},
                   {"seal-for-rollback", seal_for_rollback},
                   {"restore", restore},
+                  {"fits", check_fits},
+                  {"watch", watch_space},
                   {"abandon", abandon},
                   {"unchanged", check_unchanged}};
   struct err err;

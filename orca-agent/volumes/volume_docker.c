@@ -1,5 +1,6 @@
 #include "orca-agent/volumes/volume_docker.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/tools/tool_answer.h"
 #include "orca-agent/tools/tool_container.h"
+#include "orca-agent/tools/tool_run.h"
 #include "orca-agent/volumes/host_directory.h"
 #include "orca-agent/volumes/prune_guard.h"
 #include "orca-agent/volumes/sqlite_check.h"
@@ -190,11 +192,43 @@ static void start_scrub(struct run *run) {
   tool_answer_ask(run->ctx->agent, run->container, body, false, on_scrubbed, run);
 }
 
+static void create_volume(struct run *run, const Model__Volume *definition) {
+  json_t *body = volume_docker_json(run->ctx->agent->core, run->task->copy, run->task->volume, definition, &run->err);
+  if (body)
+    docker_ask(run->ctx->agent->docker, on_last_call, run, QUICK, body, "POST", "/volumes/create");
+  else
+    finish(run, run->err.msg);
+}
+
+static void on_space_checked(void *arg, int exit_code, const char *error) {
+  struct run *run = arg;
+  if (exit_code == SNAPSHOT_TOOL_OK) {
+    create_volume(run, NULL);
+    return;
+  }
+
+  if (exit_code == SNAPSHOT_TOOL_NO_SPACE)
+    err_set(&run->err, ERR_NO_SPACE, "not enough disk space to copy the database into volume %s: free space on Docker's disk", run->task->volume);
+  else
+    err_set(&run->err, ERR_IO, "cannot measure the free space for volume %s (%.200s): retry", run->task->volume, *error ? error : "the tool failed");
+  finish(run, run->err.msg);
+}
+
+/* The replica fills its empty volume only after the rollback has become irreversible. */
+static void check_replica_space(struct run *run, const char *current) {
+  uint64_t bytes = run->task->definition ? run->task->definition->size : 0;
+  json_t *args = json_pack("[s, s, s, o]", "snapshot", "fits", "/from", json_sprintf("%" PRIu64, bytes));
+  json_t *mount = tool_container_volume(current, "/from");
+  json_object_set_new(mount, "ReadOnly", json_true());
+
+  json_t *body = tool_container_json(run->ctx->agent->core, NULL, args, json_pack("[o]", mount), json_pack("{s:[s]}", "CapAdd", "DAC_OVERRIDE"));
+  tool_run(run->ctx->agent, run->container, body, on_space_checked, run);
+}
+
 static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
   struct run *run = arg;
   const Node__VolumeTask *task = run->task;
   char from[AGENT_NAME_MAX];
-  json_t *body;
   volume_docker_name(run->ctx->agent->core, PB_STR(task->from), from);
   if (run->ctx->agent->closing || (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND))
     finish(run, run->ctx->agent->closing ? "the agent was stopped" : reply->message);
@@ -204,10 +238,10 @@ static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
     docker_ask(run->ctx->agent->docker, on_source, run, QUICK, NULL, "GET", "/volumes/%s", from);
   else if (task->kind == NODE__VOLUME_TASK_KIND__TASK_SCRUB)
     start_scrub(run);
-  else if ((body = volume_docker_json(run->ctx->agent->core, task->copy, task->volume, task->definition, &run->err)))
-    docker_ask(run->ctx->agent->docker, on_last_call, run, QUICK, body, "POST", "/volumes/create");
+  else if (task->database && volume_copy_name_valid(PB_STR(task->from)))
+    check_replica_space(run, from);
   else
-    finish(run, run->err.msg);
+    create_volume(run, task->definition);
 }
 
 void volume_docker_run(struct volume_context *ctx, const Node__VolumeTask *task, volume_docker_fn *done, void *arg) {

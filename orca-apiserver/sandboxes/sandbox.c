@@ -7,6 +7,7 @@
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/engines/backup_rules.h"
+#include "common/spec/rollout/sandbox_stop.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/processes/process_group.h"
@@ -56,6 +57,17 @@ int sandbox_check_node(const struct api_cache *cache, const char *node, struct e
     return err_set(err, ERR_CONFLICT, "node %s is being drained", node);
   if (status->disk_percent >= DISK_PERCENT_MAX)
     return err_set(err, ERR_CONFLICT, "the disk on node %s is %u%% full", node, status->disk_percent);
+  return 0;
+}
+
+int sandbox_check_not_stopped(const struct api_cache *cache, const char *name, struct err *err) {
+  struct api_records all = api_records_of_project(cache, API_INSTANCES, name);
+
+  for (const Model__Instance *instance; (instance = api_next(&all));) {
+    const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
+    if (status && status->phase == MODEL__PHASE__PHASE_WAITING && strncmp(PB_STR(status->reason), SANDBOX_STOPPED, strlen(SANDBOX_STOPPED)) == 0)
+      return err_set(err, ERR_NO_SPACE, "on node %s, %s", PB_STR(instance->node), status->reason);
+  }
   return 0;
 }
 

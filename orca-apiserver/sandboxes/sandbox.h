@@ -20,6 +20,8 @@
 
 /* Whether a sandbox can run on the node. */
 int sandbox_check_node(const struct api_cache *cache, const char *node, struct err *err);
+/* Fails if an agent has killed the sandbox's instances to protect a disk. */
+int sandbox_check_not_stopped(const struct api_cache *cache, const char *name, struct err *err);
 /* A node runs one sandbox at a time, which bounds the memory and disk space that production loses. The oldest queued sandbox goes first. Fails with
  * ERR_BUSY until it is the turn of `own`, which is NULL for a sandbox that does not exist yet. */
 int sandbox_check_turn(const struct api_cache *cache, const Model__Project *own, const char *node, struct err *err);

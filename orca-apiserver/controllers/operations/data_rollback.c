@@ -85,6 +85,10 @@ static int stop_clients(const struct operation_round *round, struct rollback_pla
   for (size_t i = 0; i < plan->count; i++)
     workload_set_stopped(plan->items[i].workload, true, round->now_ms, round->txn);
 
+  struct volume_edit edit = volume_edit_begin(round->writer, round->txn, round->operation->by);
+  volume_rollback_note_primaries(&edit, plan->all.project, round->operation->id);
+  volume_edit_end(&edit);
+
   enter(round, "stop", "stopping the services and jobs");
   return 0;
 }

@@ -261,6 +261,10 @@ static void collect_logs(const struct attempt *a) {
       return;
 
   Model__RehearsalWork *work = a->operation->rehearsal;
+  struct err err; /* a write can fail before the node has reported the full disk */
+  if (work->result == REHEARSAL(FAILED) && sandbox_check_not_stopped(a->round->cache, a->project->name, &err) < 0)
+    rehearsal_reject(a->operation, REHEARSAL(INCONCLUSIVE), err.msg);
+
   if (!work->data_ms && a->sandbox->data_ms)
     PB_SET(work, data_ms, a->sandbox->data_ms);
   if (!work->has_result && a->sandbox->limitation)

@@ -104,7 +104,7 @@ static int check_viable(const struct step *s, struct err *err) {
     if (node_is_gone(s->ctx->cache, node) && s->now_ms - api_cache_node_status(s->ctx->cache, node)->since_ms > NODE_TIMEOUT_MS)
       return err_set(err, ERR_UNAVAILABLE, "node %s is unreachable", node);
   }
-  return 0;
+  return sandbox_check_not_stopped(s->ctx->cache, s->project->name, err);
 }
 
 static bool has_lost_owner(const struct step *s) {

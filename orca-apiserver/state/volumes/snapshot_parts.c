@@ -1,5 +1,6 @@
 #include "orca-apiserver/state/volumes/snapshot_parts.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
@@ -25,10 +26,27 @@ void snapshot_parts_find(const struct api_cache *cache, const char *project, con
     }
 }
 
+/* The primary has every commit from before the members were stopped. Each later one is on two members, so one replica is dispensable. Replicas alone
+ * prove nothing: they may still have been copying the database. */
+static bool is_primary_missing_one_replica(const struct snapshot_parts *parts, size_t at) {
+  const char *mark = PB_STR(parts->copies[at]->mark);
+  if (strncmp(mark, SNAPSHOT_PRIMARY_MARK, strlen(SNAPSHOT_PRIMARY_MARK)) != 0)
+    return false;
+
+  size_t present = 0;
+  for (size_t i = 0; i < parts->count; i++)
+    present += strcmp(parts->records[i]->name, parts->records[at]->name) == 0;
+  return present + 1 == strtoul(mark + strlen(SNAPSHOT_PRIMARY_MARK), NULL, 10);
+}
+
 const char *snapshot_parts_problem(const struct snapshot_parts *parts) {
   if (!parts->count)
     return "the snapshot's copies no longer exist";
-  if (parts->count != parts->copies[0]->snapshot->parts)
+
+  size_t dispensable = 0;
+  for (size_t i = 0; i < parts->count; i++)
+    dispensable += is_primary_missing_one_replica(parts, i);
+  if (parts->count + dispensable != parts->copies[0]->snapshot->parts)
     return "one of the snapshot's copies was deleted, or its node was removed";
 
   for (size_t i = 0; i < parts->count; i++) {

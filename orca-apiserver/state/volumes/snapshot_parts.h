@@ -5,6 +5,8 @@
 #include "orca-apiserver/state/volumes/volume_operation.h"
 
 #define SNAPSHOT_COPY_PREFIX "-snapshot" /* of the name of a copy that was created for a snapshot */
+/* VolumeCopy.mark of the primary's copy in an undo snapshot, followed by the number of members. */
+#define SNAPSHOT_PRIMARY_MARK "primary of "
 
 struct snapshot_parts { /* borrowed from the cache */
   const Model__VolumeRecord *records[VOLUME_GROUP_MAX];
@@ -13,7 +15,7 @@ struct snapshot_parts { /* borrowed from the cache */
 };
 
 void snapshot_parts_find(const struct api_cache *cache, const char *project, const char *id, struct snapshot_parts *ret);
-/* Returns why the parts are not a complete snapshot, or NULL. */
+/* Returns why the parts are not a complete snapshot, or NULL. One replica of each database may be missing. */
 const char *snapshot_parts_problem(const struct snapshot_parts *parts);
 
 /* Checks that the volume can be held, and that its node can take another copy. Fails with ERR_BUSY if a retry may succeed. */

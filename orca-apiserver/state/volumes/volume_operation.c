@@ -184,6 +184,7 @@ static void keep_for_undo(Model__VolumeRecord *record, uint32_t replaced) {
   copy->expires_ms = undo->expires_ms;
   copy->snapshot = TAKE(undo->snapshot);
   api_set_text(&copy->origin, undo->origin);
+  api_set_text(&copy->mark, undo->mark);
   pb_free(undo);
 }
 

@@ -207,6 +207,15 @@ static void order(const struct orders *o, const char *node, Node__VolumeTaskKind
   bool defined = operation && (task.from_defined || is_defined(o->record, copy));
   if (defined)
     task.definition = PB_BORROW(definition_of(o));
+
+  /* A replica's empty volume needs space for `size` bytes, or for a copy of `from` if the size is unknown. */
+  Model__Volume space = MODEL__VOLUME__INIT;
+  if (operation && from && kind == NODE__VOLUME_TASK_KIND__TASK_CREATE) {
+    PB_SET(&space, size, operation->bytes);
+    PB_SET(&task, database, true);
+    task.definition = &space;
+  }
+
   if (defined && o->record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
     order_on_host_path(o, PB_STR(node), task);
   else
@@ -272,6 +281,9 @@ static void order_operation(const struct orders *o, const Model__VolumeOperation
 
   if (op->fill == MODEL__VOLUME_FILL__FILL_SNAPSHOT && !op->undo)
     order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_MIRROR, copy, volume_copy(o->record, op->source));
+  if (op->fill == MODEL__VOLUME_FILL__FILL_EMPTY && op->database && op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_FILL &&
+      o->record->storage == MODEL__VOLUME_STORAGE__STORAGE_DOCKER)
+    order(o, op->node, NODE__VOLUME_TASK_KIND__TASK_CREATE, copy, current);
   if (op->fill == MODEL__VOLUME_FILL__FILL_TRANSFER)
     permit_transfer(o, PB_STR(op->id), copy);
   if (op->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_STOP && copy && copy->role == MODEL__COPY_ROLE__COPY_OLD) /* its node may just have returned */

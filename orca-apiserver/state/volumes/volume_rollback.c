@@ -3,7 +3,9 @@
 #include <assert.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "orca-apiserver/state/volumes/snapshot_parts.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 
@@ -77,9 +79,42 @@ static int add_other_members(const struct api_cache *cache, struct plan *plan, s
   return 0;
 }
 
+/* Such a member starts empty instead. */
+static void omit_lost_replicas(const struct api_cache *cache, struct snapshot_parts *parts) {
+  for (size_t i = parts->count; i-- > 0;) {
+    const char *node = PB_STR(parts->copies[i]->node);
+    if (!node_is_gone(cache, node) && strcmp(node, volume_home(parts->records[i])) == 0)
+      continue;
+
+    struct snapshot_parts rest = *parts;
+    rest.count--;
+    rest.records[i] = rest.records[rest.count];
+    rest.copies[i] = rest.copies[rest.count];
+    if (!snapshot_parts_problem(&rest))
+      *parts = rest;
+  }
+}
+
+static int check_reachable(const struct api_cache *cache, const struct plan *plan, size_t at, struct err *err) {
+  const Model__VolumeRecord *record = plan->parts.records[at];
+  const Model__VolumeCopy *copy = plan->parts.copies[at];
+  const char *database = plan->databases[at];
+  char id[VOLUME_ID_MAX];
+  volume_record_id(id, record);
+
+  if (copy && node_is_gone(cache, PB_STR(copy->node)))
+    return err_set(err, ERR_CONFLICT, "the snapshot of volume %s is on %s, which is not ready: bring the node back, or %s", id, PB_STR(copy->node),
+                   database ? "restore the archive with `orcactl db restore`" : "restore a backup");
+  if (!copy && !record->operation && node_is_gone(cache, volume_home(record)))
+    return err_set(err, ERR_CONFLICT, "the node of volume %s is not ready: bring it back, or run `orcactl member replace %s/%s %u` first", id,
+                   record->project, database, record->member);
+  return 0;
+}
+
 static int make_plan(const struct api_cache *cache, const char *project, const char *snapshot, struct plan *plan, struct err *err) {
   struct snapshot_parts found;
   snapshot_parts_find(cache, project, snapshot, &found);
+  omit_lost_replicas(cache, &found);
   plan->parts = found;
   const char *problem = snapshot_parts_problem(&found);
   if (problem)
@@ -94,6 +129,8 @@ static int make_plan(const struct api_cache *cache, const char *project, const c
   }
 
   for (size_t i = 0; i < plan->parts.count; i++) {
+    if (check_reachable(cache, plan, i, err) < 0)
+      return -1;
     if (snapshot_check_volume(cache, plan->parts.records[i], err) < 0)
       return -1;
     if (plan->parts.copies[i] && check_copy(cache, plan->parts.records[i], plan->parts.copies[i], err) < 0)
@@ -123,6 +160,8 @@ int volume_rollback_begin(struct volume_edit *edit, const char *project, const c
     PB_SET(&op, work, MODEL__VOLUME_WORK__VOLUME_WORK_ROLLBACK);
     if (source)
       PB_SET(&op, source, source->number);
+    else /* the space that its node must have */
+      PB_SET(&op, bytes, plan.parts.copies[0]->snapshot->bytes);
 
     Model__VolumeFill fill = source ? MODEL__VOLUME_FILL__FILL_SNAPSHOT : MODEL__VOLUME_FILL__FILL_EMPTY;
     volume_join_filled(edit, volume_edit_record(edit, plan.parts.records[i]), &op, fill, plan.parts.copies[0]->origin);
@@ -164,6 +203,33 @@ struct volume_rollback_status volume_rollback_status(const struct api_cache *cac
   return (struct volume_rollback_status){.state = VOLUME_ROLLBACK_FAILED, .error = "the rollback no longer holds its volumes"};
 }
 
+static Model__VolumeCopy *new_copy(Model__VolumeRecord *record) {
+  Model__VolumeCopy *copy = PB_BORROW(volume_copy(record, record->operation->copy));
+  assert(copy);
+  return copy;
+}
+
+/* The new copy holds the mark until the commit, so an aborted rollback leaves none. */
+void volume_rollback_note_primaries(struct volume_edit *edit, const char *project, const char *id) {
+  struct volume_group group;
+  if (!volume_group_find(edit->cache, project, id, &group))
+    return;
+
+  for (size_t i = 0; i < group.count; i++) {
+    const Model__VolumeRecord *record = group.records[i];
+    const char *database = record->operation->database;
+    if (!database || !record->member || record->member != snapshot_primary_member(edit->cache, project, database))
+      continue;
+
+    size_t members = 0;
+    for (size_t other = 0; other < group.count; other++)
+      members += strcmp(group.records[other]->name, record->name) == 0;
+
+    AUTO_FREE char *mark = xasprintf(SNAPSHOT_PRIMARY_MARK "%zu", members);
+    api_set_text(&new_copy(volume_edit_record(edit, record))->mark, mark);
+  }
+}
+
 void volume_rollback_stop(struct volume_edit *edit, const char *project, const char *id) {
   struct volume_group group;
   if (volume_group_find(edit->cache, project, id, &group) && group.operation->phase == PHASE(FILL))
@@ -180,6 +246,9 @@ void volume_rollback_commit(struct volume_edit *edit, const char *project, const
     record->operation->undo = pb_new(&model__volume_copy__descriptor);
     volume_snapshot_describe(undo, record, group.count, record->operation->undo);
     PB_SET(record->operation->undo, moment_ms, edit->now_ms);
+
+    Model__VolumeCopy *copy = new_copy(record);
+    record->operation->undo->mark = TAKE(copy->mark);
   }
   volume_operation_advance(edit, &group);
 }

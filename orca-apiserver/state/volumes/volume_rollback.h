@@ -31,6 +31,8 @@ struct volume_rollback_status {
 /* FILLED and STOPPED revert to the state before them while a restarted agent checks its copies. */
 struct volume_rollback_status volume_rollback_status(const struct api_cache *cache, const char *project, const char *id);
 
+/* Call it when the databases are told to stop. Without it, the undo snapshot needs the copies of all members. */
+void volume_rollback_note_primaries(struct volume_edit *edit, const char *project, const char *id);
 /* Stops the instances that mount the volumes. */
 void volume_rollback_stop(struct volume_edit *edit, const char *project, const char *id);
 /* Only in the state STOPPED. Switches all volumes. The replaced data becomes the complete snapshot `undo`, whose `sources` are ignored. */

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "orca-agent/node/node_checks.h"
+#include "orca-agent/snapshots/snapshot_space.h"
 
 static void a_full_disk(void **state) {
   (void)state;
@@ -22,7 +23,22 @@ static void a_full_disk(void **state) {
   }
 }
 
+static bool runs_out(uint64_t mib_free_before, uint64_t mib_free) {
+  uint64_t last_free = mib_free_before << 20;
+  const struct statvfs fs = {.f_frsize = 1 << 20, .f_blocks = 1000, .f_bfree = mib_free, .f_bavail = mib_free};
+  return snapshot_space_is_running_out(&fs, &last_free);
+}
+
+static void a_fast_writer_is_stopped_earlier(void **state) {
+  (void)state;
+  assert_true(runs_out(0, 49));
+  assert_false(runs_out(0, 51));
+  assert_false(runs_out(201, 200));
+  assert_true(runs_out(220, 200));
+  assert_false(runs_out(900, 500));
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(a_full_disk)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(a_full_disk), cmocka_unit_test(a_fast_writer_is_stopped_earlier)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

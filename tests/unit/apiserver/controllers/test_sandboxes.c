@@ -2,6 +2,7 @@
 #include "tests/unit/apiserver/controllers/backup_world.h"
 
 #include "common/cleanup.h"
+#include "common/spec/rollout/sandbox_stop.h"
 #include "common/spec/spec_reach.h"
 #include "orca-apiserver/sandboxes/sandbox.h"
 #include "orca-apiserver/state/feature_levels.h"
@@ -138,6 +139,25 @@ static void a_sandbox_must_fit_on_the_disk(void **state) {
   storec_txn_free(txn);
 }
 
+static void an_agent_can_stop_a_sandbox(void **state) {
+  struct world *w = *state;
+  const char *name = SANDBOX_PREFIX "a";
+  struct err err;
+  put_instance(w, name, "db", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+  put_status(w, name, "db", 1, "n1", MODEL__PHASE__PHASE_WAITING, false);
+  assert_int_equal(sandbox_check_not_stopped(&w->api.cache, name, &err), 0);
+
+  char key[KEY_MAX];
+  struct api_records instances = api_records_of_project(&w->api.cache, API_INSTANCES, name);
+  Model__InstanceStatus status = *api_cache_instance_status(&w->api.cache, api_next(&instances));
+  status.reason = TEXT(SANDBOX_STOPPED "no space");
+  key_numbered(key, KEY_INSTANCE_STATUS, name, "db", 1);
+  put(w, key, &status.base);
+
+  assert_int_equal(sandbox_check_not_stopped(&w->api.cache, name, &err), -1);
+  assert_string_equal(err.msg, "on node n1, the sandbox was stopped: no space");
+}
+
 static void put_verified(struct world *w, uint64_t number, Model__VerifyDepth depth, const char *error) {
   Model__Backup *backup = new_backup(number, T0, "aaaaaaaa");
   backup->verify = pb_new(&model__backup_use__descriptor);
@@ -241,6 +261,7 @@ int main(void) {
       cmocka_unit_test(copies_of_every_key_are_valid),
       cmocka_unit_test(hostnames_are_whole_words),
       cmocka_unit_test_setup_teardown(a_backup_without_a_current_volume_is_not_started, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(an_agent_can_stop_a_sandbox, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_sandbox_must_fit_on_the_disk, setup, world_teardown),
       cmocka_unit_test_setup_teardown(only_a_test_of_the_service_clears_its_failure, setup, world_teardown),
       cmocka_unit_test_setup_teardown(dependencies_come_first_and_cycles_end, setup, world_teardown),

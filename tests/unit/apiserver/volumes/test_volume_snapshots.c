@@ -155,12 +155,18 @@ static void take_snapshot(const char *other, const char *database) {
   complete_tasks();
 
   assert_true(volume_group_find(CACHE, "shop", "s", &group));
-  volume_snapshot_complete(begin(), &group, &(struct volume_snapshot_status){.moment_ms = T0});
+  volume_snapshot_complete(begin(), &group, &(struct volume_snapshot_status){.moment_ms = T0, .bytes = 5000});
   commit();
 }
 
 #define EXPECT_SNAPSHOT(id, name) assert_int_equal(volume_snapshot_status(CACHE, "shop", id).state, VOLUME_SNAPSHOT_##name)
 #define EXPECT_ROLLBACK(name) assert_int_equal(volume_rollback_status(CACHE, "shop", "r").state, VOLUME_ROLLBACK_##name)
+
+static const char *primary_key(void) {
+  static char key[KEY_MAX];
+  key_numbered(key, KEY_INSTANCES, "shop", "db", 1);
+  return key;
+}
 
 static void roll_back_until_stopped(void) {
   assert_int_equal(volume_rollback_begin(begin(), "shop", "s", "r", &err), 0);
@@ -170,6 +176,9 @@ static void roll_back_until_stopped(void) {
   complete_tasks();
   EXPECT_ROLLBACK(FILLED);
 
+  volume_rollback_note_primaries(begin(), "shop", "r");
+  commit();
+  api_cache_del(CACHE, primary_key());
   volume_rollback_stop(begin(), "shop", "r");
   commit();
   EXPECT_ROLLBACK(STOPPING);
@@ -360,6 +369,97 @@ static void a_new_member_or_a_moved_volume_prevents_a_rollback(void **state) {
   expect_refusal("orcactl volume move shop/a n1");
 }
 
+static void a_replica_without_space_fails_the_rollback_before_anything_stops(void **state) {
+  (void)state;
+  put_members();
+  take_snapshot("pg@1", "db");
+  assert_int_equal(volume_rollback_begin(begin(), "shop", "s", "r", &err), 0);
+  commit();
+  report("n1", "");
+  EXPECT_ROLLBACK(FILLING);
+
+  AUTO_PB Node__VolumeTasks *tasks = volume_tasks_of_node(CACHE, "n2");
+  assert_true(tasks->n_tasks == 1 && tasks->tasks[0]->database);
+  assert_int_equal(tasks->tasks[0]->definition->size, 5000);
+  assert_string_equal(tasks->tasks[0]->from, volume_current(volume("pg@2"))->name);
+
+  report("n2", "not enough disk space");
+  reconcile();
+  EXPECT_ROLLBACK(FAILED);
+  assert_int_equal(volume_current(volume("pg@2"))->number, 1);
+}
+
+/* Rolls back three members, and then loses n2, which has member 2. */
+static void lose_node_after_rollback(uint32_t primary) {
+  put_members();
+  put_service(w, "shop", "db", 1, 3);
+  put_volume("pg", "3", "n1", MODEL__VOLUME_STORAGE__STORAGE_DOCKER);
+  take_snapshot("pg@1", "db");
+
+  const char *node = primary == 2 ? "n2" : "n1";
+  put_instance(w, "shop", "db", 1, 1, node, MODEL__DESIRED__DESIRED_RUN);
+  put_status(w, "shop", "db", 1, node, MODEL__PHASE__PHASE_RUNNING, true);
+  Model__Instance *instance = PB_BORROW(api_record_at(CACHE, API_INSTANCES, primary_key(), NULL));
+  Model__InstanceStatus status = *api_cache_instance_status(CACHE, instance);
+  char key[KEY_MAX], *role = TEXT("db");
+  PB_SET(instance, member, primary);
+  status.address = TEXT("192.0.2.1");
+  status.roles = &role;
+  status.n_roles = 1;
+  key_numbered(key, KEY_INSTANCE_STATUS, "shop", "db", 1);
+  put(w, key, &status.base);
+
+  roll_back_until_stopped();
+  commit_rollback();
+  delete_record(API_NODE_STATUS, "n2");
+}
+
+static void replace_member_2(void) {
+  Model__VolumeRecord *record = volume_edit_record(begin(), volume("pg@2"));
+  Model__VolumeCopy *current = PB_BORROW(volume_current(record));
+  api_set_text(&current->node, "n1");
+  commit();
+  report("n1", "");
+}
+
+static void expect_undo_refusal(const char *text) {
+  assert_int_equal(volume_rollback_check(CACHE, "shop", "undo", &err), -1);
+  if (!strstr(err.msg, text))
+    fail_msg("%s", err.msg);
+}
+
+static void an_undo_survives_the_loss_of_one_replica(void **state) {
+  (void)state;
+  lose_node_after_rollback(1);
+  expect_undo_refusal("orcactl member replace shop/db 2");
+
+  replace_member_2();
+  assert_int_equal(volume_rollback_check(CACHE, "shop", "undo", &err), 0);
+
+  delete_record(API_NODES, "n2");
+  reconcile();
+  EXPECT_SNAPSHOT("undo", COMPLETE);
+  assert_int_equal(volume_rollback_begin(begin(), "shop", "undo", "again", &err), 0);
+  commit();
+  assert_int_equal(volume("pg@2")->operation->fill, MODEL__VOLUME_FILL__FILL_EMPTY);
+  assert_int_equal(volume("pg@3")->operation->fill, MODEL__VOLUME_FILL__FILL_SNAPSHOT);
+
+  volume_drop_copy(volume_edit_record(begin(), volume("pg@3")), 1);
+  commit();
+  EXPECT_SNAPSHOT("undo", MISSING);
+}
+
+static void an_undo_needs_the_primary_and_all_other_volumes(void **state) {
+  (void)state;
+  lose_node_after_rollback(2);
+  replace_member_2();
+  expect_undo_refusal("orcactl db restore");
+
+  volume_drop_copy(volume_edit_record(begin(), volume("a")), 1);
+  commit();
+  EXPECT_SNAPSHOT("undo", MISSING);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, world_teardown)
 
 int main(void) {
@@ -372,6 +472,9 @@ int main(void) {
       TEST(a_rollback_waits_for_a_restarted_agent_and_switches_all_volumes),
       TEST(a_failure_on_one_node_leaves_all_volumes_unchanged),
       TEST(a_committed_write_back_cannot_be_aborted),
+      TEST(a_replica_without_space_fails_the_rollback_before_anything_stops),
+      TEST(an_undo_survives_the_loss_of_one_replica),
+      TEST(an_undo_needs_the_primary_and_all_other_volumes),
       TEST(replicas_start_empty_but_never_all_members),
       TEST(a_new_member_or_a_moved_volume_prevents_a_rollback),
   };

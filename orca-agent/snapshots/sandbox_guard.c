@@ -1,0 +1,134 @@
+#include "orca-agent/snapshots/sandbox_guard.h"
+
+#include <mntent.h>
+#include <stdio.h>
+
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/log.h"
+#include "common/spec/sandbox_name.h"
+#include "common/spec/volume_tool_words.h"
+#include "orca-agent/node/node_checks.h"
+#include "orca-agent/snapshots/snapshot_space.h"
+#include "orca-agent/tools/tool_run.h"
+
+#define DISKS 3u
+#define WATCH_SECONDS "15"
+#define WATCH_EVERY (10 * NS_PER_SEC) /* the watchers overlap, so that one is always measuring */
+#define WATCHER_NAMES 4u
+#define DISK_LOW "Docker's disk is almost full; free disk space and retry"
+
+struct sandbox_guard {
+  struct agent_context *agent;
+  struct loop_timer timer;
+  uint64_t last_free[DISKS];
+  int64_t watch_at;
+  unsigned watchers_started;
+};
+
+static bool has_sandbox(const struct agent_core *core) {
+  for (size_t i = 0; i < core->count; i++)
+    if (project_is_sandbox(core->instances[i]->project) && !core->instances[i]->sandbox_stop && !core->instances[i]->gone)
+      return true;
+  return false;
+}
+
+static void stop_sandboxes(const struct sandbox_guard *guard, const char *cause) {
+  if (!has_sandbox(guard->agent->core))
+    return;
+
+  log_warn("stopping sandboxes", "reason", cause);
+  agent_event(guard->agent, &(struct agent_event){.kind = AGENT_EV_STOP_SANDBOXES, .text = cause});
+}
+
+/* ---- a volume disk that only root can reach ---- */
+
+static bool may_be_mount_point(const char *path) {
+  FILE *table = setmntent("/proc/self/mounts", "re");
+  if (!table)
+    return true;
+
+  struct mntent entry;
+  char line[2 * PATH_MAX];
+  bool found = false;
+  while (!found && getmntent_r(table, &entry, line, sizeof line))
+    found = strcmp(entry.mnt_dir, path) == 0;
+
+  endmntent(table);
+  return found;
+}
+
+static void on_watched(void *arg, int exit_code, const char *error) {
+  struct sandbox_guard *guard = arg;
+  if (guard->agent->closing || exit_code == SNAPSHOT_TOOL_OK)
+    return;
+
+  guard->watch_at = 0;
+  if (*error)
+    log_warn("failed to measure the volume disk", "error", error);
+  stop_sandboxes(guard, exit_code == SNAPSHOT_TOOL_NO_SPACE ? DISK_LOW : "the volume disk cannot be measured; see `journalctl -u orca-agent`");
+}
+
+static void watch_from_container(struct sandbox_guard *guard, const char *volumes) {
+  const struct agent_core *core = guard->agent->core;
+  int64_t now = loop_now(guard->agent->loop);
+  if (now < guard->watch_at)
+    return;
+
+  struct statvfs fs;
+  guard->watch_at = now + WATCH_EVERY;
+  if (statvfs(volumes, &fs) == 0 || !may_be_mount_point(volumes))
+    return;
+
+  AUTO_FREE char *name = xasprintf("orca-%s-%s-disk-watch-%u", core->cluster8, core->node, guard->watchers_started++ % WATCHER_NAMES);
+  json_t *args = json_pack("[s, s, s, s]", "snapshot", "watch", "/volumes", WATCH_SECONDS);
+  json_t *mounts = json_pack("[o]", tool_container_bind(volumes, "/volumes", true));
+  tool_run(guard->agent, name, tool_container_json(core, NULL, args, mounts, json_object()), on_watched, guard);
+}
+
+/* ---- polling ---- */
+
+static void on_timer(void *arg) {
+  struct sandbox_guard *guard = arg;
+  if (guard->agent->closing || !has_sandbox(guard->agent->core)) {
+    memset(guard->last_free, 0, sizeof guard->last_free);
+    return;
+  }
+
+  loop_timer_in(guard->agent->loop, &guard->timer, SNAPSHOT_SPACE_POLL_MS * NS_PER_MS);
+  if (guard->agent->core->docker != AGENT_DOCKER_UP)
+    return;
+
+  const struct docker_engine *engine = docker_engine(guard->agent->docker);
+  AUTO_FREE char *volumes = xasprintf("%s/volumes", engine->root);
+  const char *paths[DISKS] = {volumes, engine->root, engine->image_root};
+  bool is_low = false;
+  for (size_t i = 0; i < DISKS; i++) {
+    struct statvfs fs;
+    is_low |= disk_measure(paths[i], &fs) && snapshot_space_is_running_out(&fs, &guard->last_free[i]);
+  }
+
+  if (is_low)
+    stop_sandboxes(guard, DISK_LOW);
+  else
+    watch_from_container(guard, volumes);
+}
+
+void sandbox_guard_follow(struct sandbox_guard *guard) {
+  if (guard && !loop_timer_is_set(&guard->timer) && has_sandbox(guard->agent->core))
+    loop_timer_in(guard->agent->loop, &guard->timer, 0);
+}
+
+struct sandbox_guard *sandbox_guard_open(struct agent_context *agent) {
+  struct sandbox_guard *guard = xmalloc(sizeof *guard);
+  *guard = (struct sandbox_guard){.agent = agent, .timer = {.cb = on_timer, .arg = guard}};
+  return guard;
+}
+
+void sandbox_guard_close(struct sandbox_guard *guard) {
+  if (!guard)
+    return;
+
+  loop_timer_cancel(guard->agent->loop, &guard->timer);
+  free(guard);
+}
