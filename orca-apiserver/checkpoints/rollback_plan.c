@@ -13,7 +13,9 @@
 #include "orca-apiserver/checkpoints/access_rules.h"
 #include "orca-apiserver/checkpoints/checkpoint_scope.h"
 #include "orca-apiserver/checkpoints/checkpoint_secrets.h"
+#include "orca-apiserver/checkpoints/rollback_archive.h"
 #include "orca-apiserver/checkpoints/rollback_dependencies.h"
+#include "orca-apiserver/checkpoints/unfinished_revisions.h"
 #include "orca-apiserver/deploy/rollback_checks.h"
 #include "orca-apiserver/state/operations/database_work.h"
 #include "orca-apiserver/state/route_claims.h"
@@ -111,6 +113,7 @@ void rollback_plan_record(const struct rollback_plan *plan, Model__DataRollbackW
     Model__CheckpointMember *member = workload_record(&plan->all, plan->items[i].workload, &work->members, &work->n_members);
     if (plan->items[i].is_possible_client) /* an unfinished rollout continues */
       PB_SET(member, revision, member->target);
+    unfinished_revision_mark_inactive(plan->all.cache, plan->items[i].workload, member);
   }
 }
 
@@ -145,9 +148,11 @@ static int64_t deploy_time_ms(const struct rollback_plan *plan) {
 static void note_removed_services(struct rollback_plan *plan) {
   int64_t deployed_ms = deploy_time_ms(plan);
   struct api_records all = api_records_of_project(plan->all.cache, API_REMOVED, plan->all.project);
-  for (const Model__Removed *removed; (removed = api_next(&all));)
-    if (removed->service && removed->removed_ms >= deployed_ms - REQUEST_MS && !workloads_find(&plan->all, removed->service->name))
+  for (const Model__Removed *removed; (removed = api_next(&all));) {
+    bool existed = removed->service && removed->service->created_ms <= deployed_ms && removed->removed_ms >= deployed_ms - REQUEST_MS;
+    if (existed && !workloads_find(&plan->all, removed->service->name))
       note_deleted(plan, removed->service->name);
+  }
 }
 
 /* The checkpoint has no revision for a possible client, so newer code would start on the older data. */
@@ -198,8 +203,30 @@ static int check_can_stop(const struct workloads *all, const struct workload *wo
   struct api_records instances = api_records_of(all->cache, API_INSTANCES, all->project, workload->name);
   for (const Model__Instance *instance; (instance = api_next(&instances));)
     if (api_cache_node(all->cache, PB_STR(instance->node), NULL) && node_is_gone(all->cache, instance->node))
-      return err_set(err, ERR_CONFLICT, "%s may still run on the unreachable node %s: bring the node back, or remove it with `orcactl node rm %s`",
+      return err_set(err, ERR_CONFLICT,
+                     "%s may still run on the unreachable node %s: bring the node back, or remove it with `orcactl node rm %s` (for a master, "
+                     "`orcactl master rm`)",
                      id, instance->node, instance->node);
+  return 0;
+}
+
+/* A database that is already down loses nothing by waiting for its archive. */
+static int check_archive(struct rollback_plan *plan, const struct rollback_item *item, struct err *err) {
+  const struct api_cache *cache = plan->all.cache;
+  const Model__Service *service = item->workload->service;
+  if (!service || !item->starts || !workload_holds(item->workload, plan->checkpoint))
+    return 0;
+
+  const char *problem = rollback_archive_problem(cache, api_spec(cache, service->project, service->name, item->revision));
+  if (!problem)
+    return 0;
+  if (rollback_database_is_serving(cache, service))
+    return err_set(err, ERR_CONFLICT,
+                   "archiving of %s/%s is failing (%.120s), so the database may not start after a rollback: repair the archive, or accept the "
+                   "downtime by running `orcactl stop %s/%s` first",
+                   service->project, service->name, problem, service->project, service->name);
+
+  add_note(plan, xasprintf("archiving of %s is failing, and the database starts only when its archive is reachable", service->name));
   return 0;
 }
 
@@ -315,6 +342,8 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
     if (check_can_stop(&plan->all, item->workload, err) < 0)
       return -1;
     if (workload_holds(item->workload, plan->checkpoint) && check_clients_elsewhere(plan, item->workload, &caller, err) < 0)
+      return -1;
+    if (check_archive(plan, item, err) < 0)
       return -1;
     if (item->is_possible_client && check_possible_client(plan, item->workload, err) < 0)
       return -1;

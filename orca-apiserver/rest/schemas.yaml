@@ -1840,6 +1840,7 @@ schemas:
       created_by: {type: string}
       created: *time
       expires: *time
+      unreachable_node: {type: string, description: Present while a node outage delays the masking or removal.}
       data:
         type: object
         description: Present for a preview with data.

@@ -7,8 +7,10 @@
 #include "common/bus/pb.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/operations/masking_phases.h"
 #include "orca-apiserver/state/operations/operation.h"
+#include "orca-apiserver/state/operations/preview_remains.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/views/addresses.h"
 #include "orca-apiserver/views/repository_view.h"
@@ -34,6 +36,16 @@ static void set_url(const struct api_cache *cache, const struct node_config *con
 static void fail(struct preview_state *ret, const Model__Service *s, const char *why) {
   ret->word = "failure";
   text_format_elided(ret->text, sizeof ret->text, "%.63s: %s", s->name, why);
+}
+
+static void fail_rollout(const struct api_view *view, struct preview_state *ret) {
+  const Model__Service *service = view->service;
+  const Model__JobRun *job = api_failed_dependency(view->cache, service->project, service->name);
+  bool in_release = !job && api_failed_release(view->cache, service->project, service->name);
+
+  ret->word = "failure";
+  text_format_elided(ret->text, sizeof ret->text, "%s: %s (see `orcactl logs %s/%s%s`)", service->name, view->last_error, service->project,
+                     job ? job->name : service->name, in_release ? " --release" : "");
 }
 
 /* Its services may still run an earlier commit, so the state of its branch comes first. */
@@ -69,13 +81,27 @@ static const char *why_not_deployed(const struct api_cache *cache, const Model__
   return preview->data && !preview->data->ready ? masking_progress(cache, preview->data) : "creating the preview";
 }
 
+static void describe_undeployed(const struct api_cache *cache, const Model__Preview *preview, struct preview_state *ret) {
+  const Model__Operation *masking = preview->data ? api_record(cache, API_OPERATIONS, PB_STR(preview->data->operation), NULL) : NULL;
+  const char *unmasked = preview_remains_of_masking(cache, masking).unreachable_node, *why = why_not_deployed(cache, preview);
+  ret->unreachable_node = unmasked;
+  if (!unmasked && preview->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING)
+    ret->unreachable_node = preview_remains_of_project(cache, preview->name).unreachable_node;
+
+  if (ret->unreachable_node)
+    text_format_elided(ret->text, sizeof ret->text, "%s; node %s is unreachable, and keeps %s until it returns", why, ret->unreachable_node,
+                       unmasked ? "the unmasked copy of the data" : "the preview's containers and volumes");
+  else
+    text_format_elided(ret->text, sizeof ret->text, "%s", why);
+}
+
 void preview_state(const struct api_cache *cache, const struct api_stats *stats, const struct node_config *config, const Model__Preview *preview,
                    struct preview_state *ret) {
   struct api_records all = api_records(cache, API_SERVICES);
   *ret = (struct preview_state){.word = "success", .text = "the preview is running"};
   if (*PB_STR(preview->error) || preview->state != MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED) {
     ret->word = preview->state == MODEL__PREVIEW_STATE__PREVIEW_FAILED ? "failure" : "pending";
-    text_format_elided(ret->text, sizeof ret->text, "%s", why_not_deployed(cache, preview));
+    describe_undeployed(cache, preview, ret);
     return;
   }
 
@@ -97,7 +123,7 @@ void preview_state(const struct api_cache *cache, const struct api_stats *stats,
     if (build && build->state == MODEL__BUILD_STATE__BUILD_FAILED)
       fail(ret, s, PB_STR(build->error));
     else if (settled && !ok)
-      fail(ret, s, v.last_error);
+      fail_rollout(&v, ret);
     else if (!settled || (build && !api_build_is_over(build))) {
       ret->word = "pending";
       snprintf(ret->text, sizeof ret->text, "%.63s is %s", s->name, build && !api_build_is_over(build) ? "being built" : v.status);
@@ -139,6 +165,8 @@ void preview_json(const struct api_cache *cache, const struct api_stats *stats, 
   api_json_str(json, "created_by", PB_STR(preview->by));
   api_json_time(json, "created", preview->created_ms);
   api_json_time(json, "expires", PB_GET(preview, expires_ms, 0));
+  if (state.unreachable_node)
+    api_json_str(json, "unreachable_node", state.unreachable_node);
   if (preview->data)
     data_json(preview->data, json);
 }

@@ -11,6 +11,8 @@ struct preview_state {
   const char *word; /* pending, success or failure: static text */
   char text[300];   /* "runs", "shop-pr-7/web: …" */
   char url[400];    /* its first address; "": none */
+
+  const char *unreachable_node; /* that delays its masking or removal, or NULL; borrowed from the cache */
 };
 void preview_state(const struct api_cache *cache, const struct api_stats *stats, const struct node_config *config, const Model__Preview *preview,
                    struct preview_state *ret);

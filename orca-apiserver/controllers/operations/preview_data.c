@@ -11,6 +11,7 @@
 #include "orca-apiserver/masking/masking_plan.h"
 #include "orca-apiserver/masking/preview_passwords.h"
 #include "orca-apiserver/sandboxes/sandbox.h"
+#include "orca-apiserver/state/operations/preview_remains.h"
 
 #define SANDBOX(phase) MODEL__SANDBOX_PHASE__SANDBOX_##phase
 #define SANITIZE_TIMEOUT_MS (INT64_C(6) * 3600 * 1000)
@@ -353,7 +354,12 @@ static void cancel(const struct operation_round *round) {
   const Model__Project *sandbox = sandbox_get(round->cache, operation->masking->sandbox);
   if (sandbox)
     sandbox_release(round->cache, sandbox, round->txn);
-  if (!sandbox || round->now_ms - operation->phase_ms > CLEANUP_WAIT_MS)
+
+  const char *node = preview_remains_of_masking(round->cache, operation).unreachable_node;
+  if (node)
+    operation_set_step(operation_add_step(operation, OPERATION_PHASE_CLEANUP, node), OPERATION(FAILED),
+                       "the node is unreachable, and deletes the unmasked data when it returns");
+  if (node || !sandbox || round->now_ms - operation->phase_ms > CLEANUP_WAIT_MS)
     operation_end_cleanup(operation, round->now_ms);
 }
 

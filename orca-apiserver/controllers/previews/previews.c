@@ -22,6 +22,7 @@
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/operations/operation.h"
+#include "orca-apiserver/state/operations/preview_remains.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
@@ -227,7 +228,9 @@ static void forget(struct previews *p, const Model__Preview *preview) {
   storec_delete(txn, key);
   key_named(key, KEY_PROJECTS, preview->name);
   storec_delete(txn, key);
-  writer_service_event(p->ctx->writer, txn, NULL, "preview.removed", preview->name, "", "removed with its secrets and volumes");
+
+  const char *volumes = has_volumes(p->ctx->cache, preview->name, true) ? "; a node has yet to delete its volumes" : " and volumes";
+  writer_service_event(p->ctx->writer, txn, NULL, "preview.removed", preview->name, "", "removed with its secrets%s", volumes);
   controller_commit(&p->controller, txn);
 }
 
@@ -254,6 +257,9 @@ static bool remove_step(struct previews *p, const Model__Preview *preview) {
     return true;
   if (has_volumes(cache, preview->name, controller_now_ms(p->ctx) - PB_GET(preview, ended_ms, 0) < GIVE_UP_MS))
     return false; /* their node is away */
+  if (preview_remains_of_masking(cache, data_operation(p, preview)).exist)
+    return false;
+
   forget(p, preview);
   return true;
 }

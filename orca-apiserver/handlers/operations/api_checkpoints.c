@@ -10,19 +10,34 @@
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/feature_levels.h"
+#include "orca-apiserver/state/volumes/snapshot_parts.h"
 #include "orca-apiserver/state/volumes/volume_rollback.h"
 
 /* ---- checkpoints ---- */
 
+/* Returns NULL if all copies are reachable. The caller frees the text. */
+static char *describe_outage(const struct api_cache *cache, const Model__Checkpoint *checkpoint) {
+  struct snapshot_parts parts;
+  snapshot_parts_find(cache, checkpoint->project, checkpoint->snapshot, &parts);
+
+  for (size_t i = 0; i < parts.count; i++)
+    if (node_is_gone(cache, parts.copies[i]->node))
+      return xasprintf("its copy of volume %s is on the unreachable node %s", parts.records[i]->name, PB_STR(parts.copies[i]->node));
+  return NULL;
+}
+
 static const char *state_text(const Model__Checkpoint *checkpoint, const struct volume_snapshot_status *status) {
   if (!checkpoint->complete)
     return "copying";
-  return status->state == VOLUME_SNAPSHOT_COMPLETE ? "ready" : "unavailable";
+  return status->state == VOLUME_SNAPSHOT_COMPLETE && !status->error ? "ready" : "unavailable";
 }
 
 static void checkpoint_json(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const char *key, struct api_json *json) {
   static const char *const kinds[] = {[CHECKPOINT_DEPLOY] = "deploy", [CHECKPOINT_RETRY] = "retry", [CHECKPOINT_UNDO] = "undo"};
-  const struct volume_snapshot_status status = volume_snapshot_status(cache, checkpoint->project, checkpoint->snapshot);
+  struct volume_snapshot_status status = volume_snapshot_status(cache, checkpoint->project, checkpoint->snapshot);
+  AUTO_FREE char *outage = describe_outage(cache, checkpoint);
+  if (!status.error)
+    status.error = outage;
 
   api_json_object(json, key);
   api_json_str(json, "id", checkpoint->id);

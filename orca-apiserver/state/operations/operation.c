@@ -10,6 +10,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/text_elide.h"
+#include "orca-apiserver/state/operations/preview_remains.h"
 
 #define DETAIL_MAX 600
 
@@ -59,6 +60,8 @@ bool operation_has_expired(const struct api_cache *cache, const Model__Operation
   /* Only its record can resume a failed recovery. */
   bool is_recovery = operation_is(operation, OPERATION_RESTORE_CLUSTER);
   if (operation->state == OPERATION(RUNNING) || (is_recovery && operation_is_open(operation)))
+    return false;
+  if (preview_remains_of_masking(cache, operation).exist)
     return false;
   if (now_ms - operation->ended_ms > OPERATION_KEPT_MS)
     return true;

@@ -31,10 +31,12 @@ static void row(struct table *t, const json_t *checkpoint) {
   table_cell(t, TABLE_PLAIN, json_int(checkpoint, "bytes") ? BYTES(json_int(checkpoint, "bytes")) : "-");
   table_cell(t, TABLE_PLAIN, buf_str(&volumes));
   table_cell(t, TABLE_PLAIN, buf_str(&revisions));
+  table_cell(t, TABLE_PLAIN, json_text(checkpoint, "error"));
 }
 
 int cmd_checkpoint_list(struct ctl *ctl) {
-  static const struct table_form form = {row, {"ID", "PROJECT", "KIND", "STATE", "AGE", "SIZE", "VOLUMES", "REVISIONS"}, .minor = "SIZE"};
+  static const struct table_form form = {
+      row, {"ID", "PROJECT", "KIND", "STATE", "AGE", "SIZE", "VOLUMES", "REVISIONS", "MESSAGE"}, .minor = "SIZE", .remark = "MESSAGE"};
   const char *project = ctl_value(ctl, "project"), *service = ctl->argc ? ctl->argv[0] : NULL;
   char *slash = service ? strchr(ctl->argv[0], '/') : NULL;
   if (slash) {

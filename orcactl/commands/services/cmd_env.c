@@ -76,10 +76,13 @@ static int wait_for(struct ctl *ctl, const char *name, bool gone) {
   for (;;) {
     struct err err;
     bool failed;
-    json_t *e = find(ctl, name, &failed, &err);
+    AUTO_JSON json_t *e = find(ctl, name, &failed, &err);
     if (failed)
       return ctl_fail(ctl, &err);
     const char *state = json_text(e, "state"), *message = json_text(e, "message");
+    if (gone && *json_text(e, "unreachable_node"))
+      return ctl_error(ctl, ERR_CONFLICT, "%s: %s. The removal then finishes automatically: see `orcactl preview list`", name, message);
+
     bool runs = strcmp(state, "running") == 0, broken = strcmp(state, "failed") == 0, over = !e || time(NULL) > until || (!gone && (runs || broken));
     if (over && ctl->output == CTL_JSON && e) {
       ctl_print_json(ctl, e);
@@ -98,7 +101,6 @@ static int wait_for(struct ctl *ctl, const char *name, bool gone) {
     }
     if (over && !gone && ctl->output != CTL_JSON)
       print_data(e);
-    json_decref(e);
     if (over)
       return gone || runs ? CTL_OK : CTL_FAILED;
     nanosleep(&(struct timespec){.tv_nsec = LOOK_EVERY_NS}, NULL);

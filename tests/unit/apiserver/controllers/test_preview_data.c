@@ -9,6 +9,7 @@
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/masking/masking.h"
 #include "orca-apiserver/sandboxes/sandbox.h"
+#include "orca-apiserver/state/operations/preview_remains.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/team/team_policy.h"
@@ -211,7 +212,7 @@ static void run_round(struct world *w, bool took_over) {
   AUTO_PB Model__Operation *changed = api_copy_or_new(operation(w), &model__operation__descriptor);
   struct storec_txn *txn = storec_txn_new();
 
-  preview_data_kind.advance(&(struct operation_round){
+  (changed->failing ? preview_data_kind.cancel : preview_data_kind.advance)(&(struct operation_round){
       .cache = &w->api.cache, .writer = &w->api.writer, .now_ms = T0, .operation = changed, .txn = txn, .took_over = took_over});
   operation_put(&w->api.cache, changed, txn);
   commit(w, txn);
@@ -344,6 +345,58 @@ static void an_expired_preview_gets_nothing(void **state) {
   assert_true(operation(w)->cancel_requested);
 }
 
+static void expect_listed(struct world *w, const char *field, const char *text) {
+  AUTO_JSON json_t *list = answer_to(w, "GET", "/api/v1/environments", "secret-dev", NULL, NULL, NULL, 200);
+  const char *value = json_text(json_array_get(json_object_get(list, "environments"), 0), field);
+  if (!strstr(value, text))
+    fail_msg("expected '%s' in '%s'", text, value);
+}
+
+static void a_lost_node_is_reported_at_once(void **state) {
+  struct world *w = *state;
+  start_scrub(w);
+  put_node(w, "n1", false, NULL);
+  expect_no_hand_over(w, false);
+  run_round(w, false);
+  assert_int_equal(operation(w)->state, OPERATION(FAILED));
+  assert_int_equal(sandbox_get(&w->api.cache, operation(w)->masking->sandbox)->sandbox->phase, MODEL__SANDBOX_PHASE__SANDBOX_REMOVING);
+  expect_listed(w, "message", "node n1 is unreachable, and keeps the unmasked copy");
+
+  json_decref(answer_to(w, "DELETE", "/api/v1/environments/try", "secret-dev", NULL, NULL, NULL, 200));
+  expect_listed(w, "unreachable_node", "n1");
+
+  put_node(w, "n1", true, NULL);
+  const struct preview_remains remains = preview_remains_of_masking(&w->api.cache, operation(w));
+  assert_true(remains.exist && !remains.unreachable_node);
+  assert_false(operation_has_expired(&w->api.cache, operation(w), INT64_MAX));
+
+  api_cache_del(&w->api.cache, KEY_NODES "n1");
+  assert_false(preview_remains_of_masking(&w->api.cache, operation(w)).exist);
+}
+
+static void a_failed_release_command_refers_to_its_log(void **state) {
+  struct world *w = *state;
+  create(w, FILES MASK);
+  Model__Preview deployed = *preview(w);
+  PB_SET(&deployed, state, MODEL__PREVIEW_STATE__PREVIEW_DEPLOYED);
+  put(w, KEY_PREVIEWS "try", &deployed.base);
+  put_service(w, "try", "web", 1, 1);
+  put_rollout(w, "try", "web", MODEL__ROLLOUT_STATE__ROLLOUT_FAILED, 1, 0);
+  expect_listed(w, "message", "`orcactl logs try/web`");
+
+  char key[KEY_MAX];
+  Model__JobRun run = MODEL__JOB_RUN__INIT;
+  run.project = TEXT("try");
+  run.name = TEXT("web");
+  PB_SET(&run, number, 1);
+  PB_SET(&run, revision, 1);
+  PB_SET(&run, generation, 1);
+  PB_SET(&run, state, MODEL__RUN_STATE__RUN_FAILED);
+  key_numbered(key, KEY_JOB_RUNS, "try", "web", 1);
+  put(w, key, &run.base);
+  expect_listed(w, "message", "`orcactl logs try/web --release`");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(a_hook_may_dump_to_an_empty_volume, setup, world_teardown),
@@ -358,6 +411,8 @@ int main(void) {
       cmocka_unit_test_setup_teardown(a_new_leader_does_not_repeat_a_mask, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_restarted_container_fails, setup, world_teardown),
       cmocka_unit_test_setup_teardown(an_expired_preview_gets_nothing, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_lost_node_is_reported_at_once, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_failed_release_command_refers_to_its_log, setup, world_teardown),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
 /* Rollbacks with data, from the request to the switch. */
+#include "common/spec/spec_table.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "tests/unit/apiserver/deploys/checkpoint_world.h"
 
@@ -232,6 +233,86 @@ static void a_recovery_starts_no_newer_code_on_data_that_may_be_rolled_back(void
   assert_false(service(w, "db")->stopped || service(w, "worker")->stopped);
 }
 
+static void report_failing_archive(struct world *w, bool ready) {
+  char key[KEY_MAX];
+  key_numbered(key, KEY_INSTANCE_STATUS, "shop", "db", 1);
+  Model__InstanceStatus status = *(const Model__InstanceStatus *)api_record_at(&w->api.cache, API_INSTANCE_STATUS, key, NULL);
+  Model__FailedCheck check = MODEL__FAILED_CHECK__INIT, *checks[] = {&check};
+  check.name = TEXT("archive");
+  check.reason = TEXT("permission denied");
+  status.failed_checks = checks;
+  status.n_failed_checks = 1;
+  PB_SET(&status, ready, ready);
+  put(w, key, &status.base);
+}
+
+/* Runs the database with the spec of revision 1 and one more variable. */
+static void run_database_with(struct world *w, uint64_t revision, const char *variable) {
+  AUTO_PB Model__ServiceSpec *spec = api_copy_or_new(api_spec(&w->api.cache, "shop", "db", 1), &model__service_spec__descriptor);
+  spec_pairs_add(&spec->base, "env", variable, "1");
+  put_spec(w, revision, spec);
+  put_instance(w, "shop", "db", 1, revision, "n1", MODEL__DESIRED__DESIRED_RUN);
+}
+
+static void a_failing_archive_protects_only_a_serving_database(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+  run_database_with(w, 1, "POSTGRES_MEMBERS");
+  report_failing_archive(w, false);
+  expect_in_plan(w, chosen(w)->id, "starts only when its archive is reachable");
+  report_failing_archive(w, true);
+  expect_refusal(w, "archiving of shop/db is failing (permission denied)");
+
+  run_database_with(w, 2, "PGBACKREST_REPO1_PATH");
+  call(w, "POST", ROLLBACK "?dry_run", 200);
+  run_database_with(w, 3, "PGBACKREST_REPO1_RETENTION_FULL");
+  expect_refusal(w, "orcactl stop shop/db");
+
+  call(w, "POST", "/api/v1/services/db/stop", 200);
+  start_rollback(w);
+  end_instance(w, "worker");
+  assert_true(advance(w)->irreversible && !service(w, "db")->stopped);
+}
+
+static void the_archive_is_checked_again_before_the_stop(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+  run_database_with(w, 1, "POSTGRES_MEMBERS");
+  json_decref(answer_to(w, "POST", ROLLBACK, "secret-admin", NULL, "checkpoint", chosen(w)->id, 202));
+  report_failing_archive(w, true);
+
+  const Model__Operation *operation = advance(w);
+  assert_non_null(strstr(operation->error, "archiving of shop/db"));
+  assert_false(operation->data_rollback->stopped);
+}
+
+static void notes_omit_failed_revisions_and_later_services(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), ROLLED_BACK);
+  deploy(w, "", WORKER("later", "1"));
+  Model__Service later = *service(w, "later");
+  PB_SET(&later, created_ms, later.created_ms + 1);
+  put(w, KEY_SERVICES "shop/later", &later.base);
+  call(w, "DELETE", "/api/v1/services/later?purge", 200);
+
+  start_rollback(w);
+  end_instance(w, "worker");
+  const Model__DataRollbackWork *work = advance(w)->data_rollback;
+  assert_int_equal(work->n_notes, 0);
+  assert_non_null(work->undo);
+}
+
+static void a_checkpoint_on_an_unreachable_node_is_unavailable(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+  put_node(w, "n1", false, NULL);
+
+  AUTO_JSON json_t *list = answer_to(w, "GET", "/api/v1/checkpoints", "secret-admin", NULL, NULL, NULL, 200);
+  const json_t *checkpoint = json_array_get(json_object_get(list, "checkpoints"), 0);
+  assert_string_equal(json_text(checkpoint, "state"), "unavailable");
+  assert_non_null(strstr(json_text(checkpoint, "error"), "unreachable node n1"));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       SHOP_TEST(the_switch_waits_for_stateless_clients),
@@ -247,6 +328,10 @@ int main(void) {
       SHOP_TEST(a_newer_possible_client_must_be_stopped_first),
       SHOP_TEST(a_recovery_starts_what_the_rollback_had_stopped),
       SHOP_TEST(a_recovery_starts_no_newer_code_on_data_that_may_be_rolled_back),
+      SHOP_TEST(a_failing_archive_protects_only_a_serving_database),
+      SHOP_TEST(the_archive_is_checked_again_before_the_stop),
+      SHOP_TEST(notes_omit_failed_revisions_and_later_services),
+      SHOP_TEST(a_checkpoint_on_an_unreachable_node_is_unavailable),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
