@@ -17,9 +17,11 @@
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/volumes/volume_rollback.h"
+#include "orca-apiserver/views/status_view.h"
 
 #define STOP_TIMEOUT_MINUTES 15
 #define NOTES_MAX 8192u
+#define UNDO_ADVICE "to undo the rollback, run `orcactl rollback %s --with-data --checkpoint %s`"
 
 static bool is_in(const struct operation_round *round, const char *phase) {
   return strcmp(PB_STR(round->operation->phase), phase) == 0;
@@ -154,7 +156,8 @@ static int switch_when_stopped(const struct operation_round *round, struct rollb
     return -1;
 
   PB_SET(operation, irreversible, true);
-  enter(round, "start", "code and data are restored; waiting until the services are ready");
+  AUTO_FREE char *detail = xasprintf("code and data are restored; " UNDO_ADVICE, operation->subject, operation->data_rollback->undo);
+  enter(round, "start", detail);
   return 0;
 }
 
@@ -206,11 +209,37 @@ static const char *list_unfinished(const struct operation_round *round, struct b
   return buf_str(text);
 }
 
+static const char *wait_reason(const struct api_view *view) {
+  if (*view->last_error)
+    return view->last_error;
+  return view->rollout && *PB_STR(view->rollout->phase) ? view->rollout->phase : view->status;
+}
+
+static void report_wait(const struct operation_round *round, const Model__Deploy *deploy) {
+  AUTO_BUF struct buf waits = BUF_INIT(NOTES_MAX);
+  for (size_t i = 0; i < deploy->n_services; i++) {
+    const Model__DeployedService *entry = deploy->services[i];
+    const Model__Service *service = api_cache_service(round->cache, entry->project, entry->name, NULL);
+    if (!service || entry->has_result)
+      continue;
+
+    struct api_view view;
+    api_view(round->cache, round->stats, service, &view);
+    buf_printf(&waits, "%s%s (%s)", waits.len ? ", " : "", service->name, wait_reason(&view));
+  }
+
+  if (waits.len)
+    operation_set_step(current_step(round), OPERATION(RUNNING), "waiting for %s; undo checkpoint: %s", buf_str(&waits),
+                       round->operation->data_rollback->undo);
+}
+
 static void await_start(const struct operation_round *round) {
   Model__Operation *operation = round->operation;
   const Model__Deploy *deploy = api_record(round->cache, API_DEPLOYS, PB_STR(operation->data_rollback->deploy), NULL);
-  if (deploy && deploy_is_open(deploy))
+  if (deploy && deploy_is_open(deploy)) {
+    report_wait(round, deploy);
     return;
+  }
 
   const struct volume_rollback_status volumes = volumes_status(round);
   AUTO_FREE char *failure = volumes.error ? xstrdup(volumes.error) : start_failure(operation->data_rollback, deploy);
@@ -219,8 +248,7 @@ static void await_start(const struct operation_round *round) {
 
   AUTO_BUF struct buf notes = BUF_INIT(NOTES_MAX);
   AUTO_FREE char *error = failure ? xasprintf("code and data were switched, but the services are not ready: %s", failure) : NULL;
-  operation_set_step(current_step(round), error ? OPERATION(FAILED) : OPERATION(SUCCEEDED),
-                     "%sto undo the rollback, run `orcactl rollback %s --with-data --checkpoint %s`", list_unfinished(round, &notes),
+  operation_set_step(current_step(round), error ? OPERATION(FAILED) : OPERATION(SUCCEEDED), "%s" UNDO_ADVICE, list_unfinished(round, &notes),
                      operation->subject, operation->data_rollback->undo);
   operation_end(operation, error ? OPERATION(FAILED) : OPERATION(SUCCEEDED), error, round->now_ms);
 }

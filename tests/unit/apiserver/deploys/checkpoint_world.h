@@ -135,6 +135,7 @@ static inline const Model__Operation *advance(struct world *w) {
   for (int i = 0; i < 8 && operation_running(&w->api.cache, OPERATION_DATA_ROLLBACK, "shop/web"); i++) {
     AUTO_PB Model__Operation *operation = api_copy_or_new(operation_newest(&w->api.cache, OPERATION_DATA_ROLLBACK), &model__operation__descriptor);
     const struct operation_round round = {.cache = &w->api.cache,
+                                          .stats = &w->api.stats,
                                           .writer = &w->api.writer,
                                           .keyring = &w->api.keyring,
                                           .now_ms = api_now_ms(&w->api),

@@ -313,6 +313,21 @@ static void a_checkpoint_on_an_unreachable_node_is_unavailable(void **state) {
   assert_non_null(strstr(json_text(checkpoint, "error"), "unreachable node n1"));
 }
 
+static void the_start_phase_reports_causes_and_the_undo(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+  start_rollback(w);
+  end_instance(w, "worker");
+  advance(w);
+  put_node(w, "n2", false, NULL);
+  put_instance(w, "shop", "db", 2, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+
+  const Model__Operation *operation = advance(w);
+  const char *detail = operation_find_step(operation, "start", "shop/web")->detail;
+  if (!strstr(detail, "waiting for db (") || !strstr(detail, "n2") || !strstr(detail, operation->data_rollback->undo))
+    fail_msg("%s", detail);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       SHOP_TEST(the_switch_waits_for_stateless_clients),
@@ -332,6 +347,7 @@ int main(void) {
       SHOP_TEST(the_archive_is_checked_again_before_the_stop),
       SHOP_TEST(notes_omit_failed_revisions_and_later_services),
       SHOP_TEST(a_checkpoint_on_an_unreachable_node_is_unavailable),
+      SHOP_TEST(the_start_phase_reports_causes_and_the_undo),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
