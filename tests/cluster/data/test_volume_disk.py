@@ -1,7 +1,9 @@
-"""Rehearsals on machines whose volumes have their own disk, which the agent's user cannot reach."""
+"""Rehearsals and data rollbacks on machines whose volumes have their own disk, which the agent's user cannot reach."""
+import re
+
 import pytest
-from databases.cluster import FILE
-from machines import DEBS
+from databases.cluster import FILE, Databases, cut_power
+from machines import DEBS, Machines
 from orca import busybox_image, docker, wait_for
 from systemd_node import SystemdNode
 
@@ -53,3 +55,39 @@ def test_a_growing_migration_is_stopped_before_the_disk_is_full():
 
         node.write(FILE, service + 'release.command = ["sleep", "1"]\n')
         node.sh("orcactl -C /root/infra plan --rehearse 2>&1", timeout=180)
+
+
+def test_a_replica_needs_space_and_its_loss_leaves_the_undo():
+    with Machines() as machines, SystemdNode("n4") as spare:
+        for node in (machines.n2, machines.n3):
+            mount_volume_disk(node)
+            machines.join(node)
+
+        machines.n1.load(IMAGE)
+        d = Databases(machines.all)
+        d.create("db", "--replicas 3")
+        d.first.write(FILE, d.first.sh(f"cat {FILE}") + "\n" + WEB + 'depends_on = ["db"]\n')
+        d.ctl("deploy 2>&1")
+        d.wait_until_well()
+        d.edit("86400", "86401")
+        d.ctl("deploy 2>&1")
+        d.sql("create table later as select 'kept'")
+
+        member = next(one for one in d.status()["members"] if one["role"] != "primary" and one["node"] != "n1")
+        replica = d.nodes[member["node"]]
+        replica.sh(f"fallocate -l $(($(stat -f -c '%a * %S' {VOLUMES}) - 70000000)) {VOLUMES}/filler")
+        output = d.ctl("rollback shop/web --with-data --yes 2>&1", check=False)
+        assert "not enough disk space to copy the database" in output and replica.name in output and "unchanged" in output, output
+
+        replica.sh(f"rm {VOLUMES}/filler")
+        output = d.ctl("rollback shop/web --with-data --yes 2>&1")
+        undo = f"rollback shop/web --with-data --yes --checkpoint {re.findall('--checkpoint ([0-9a-z]+)', output)[-1]} 2>&1"
+
+        cut_power(replica)
+        machines.join(spare)
+        wait_for(lambda: "unreachable" in d.ctl("nodes"), 90, every=1)
+        d.ctl(f"node rm {replica.name} --force --yes 2>&1")
+        advice = re.findall("`orcactl (member replace .*?)`", d.ctl(undo, check=False))[0]
+        d.ctl(f"{advice} --yes 2>&1")
+        d.ctl(undo)
+        assert d.sql("table later") == "kept"
