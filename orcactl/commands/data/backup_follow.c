@@ -40,14 +40,20 @@ void backup_pause(void) {
   nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
 }
 
-int backup_get(struct ctl *ctl, const char *path, json_t **ret, struct err *err) {
+int backup_get_until(struct ctl *ctl, const char *path, int64_t deadline, json_t **ret, struct err *err) {
   for (;; backup_pause()) {
     ctl_check_interrupt(ctl);
     if (api_call(ctl, "GET", path, NULL, ret, err) == 0)
       return 0;
     if (!ctl->unreachable && err->code != ERR_UNAVAILABLE && err->code != ERR_NO_LEADER)
       return -1;
+    if (time(NULL) >= deadline)
+      return -1;
   }
+}
+
+int backup_get(struct ctl *ctl, const char *path, json_t **ret, struct err *err) {
+  return backup_get_until(ctl, path, INT64_MAX, ret, err);
 }
 
 struct progress {

@@ -13,6 +13,8 @@ int backup_list_path(const struct ctl *ctl, bool with_service, struct buf *path,
 
 /* A GET that waits while no master answers: the work is begun again after a restart. */
 int backup_get(struct ctl *ctl, const char *path, json_t **ret, struct err *err);
+/* The same, but it fails after `deadline`, in Unix seconds. */
+int backup_get_until(struct ctl *ctl, const char *path, int64_t deadline, json_t **ret, struct err *err);
 void backup_pause(void); /* between two requests for the same thing */
 
 /* These return the exit code. use: "restore" or "verify"; NULL: the backup itself. said: what is printed after a success. */

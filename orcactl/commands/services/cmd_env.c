@@ -14,6 +14,7 @@
 #include "orcactl/views/view.h"
 
 #define LOOK_EVERY_NS 300000000
+#define RECONNECT_SECS 120
 #define WAIT_SECS 3600 /* builds and rollouts have limits of their own */
 
 static void row(struct table *t, const json_t *e) {
@@ -42,7 +43,7 @@ int cmd_env_list(struct ctl *ctl) {
 /* The preview of this name, which the caller decrefs. NULL: there is none. *ret_failed: the list can't be read. */
 static json_t *find(struct ctl *ctl, const char *name, bool *ret_failed, struct err *err) {
   json_t *reply, *found = NULL;
-  *ret_failed = backup_get(ctl, "/api/v1/environments", &reply, err) < 0;
+  *ret_failed = backup_get_until(ctl, "/api/v1/environments", time(NULL) + RECONNECT_SECS, &reply, err) < 0;
   if (*ret_failed)
     return NULL;
   json_each(e, json_object_get(reply, "environments")) if (strcmp(json_text(e, "name"), name) == 0) found = json_incref(e);
