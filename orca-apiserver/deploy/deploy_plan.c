@@ -484,7 +484,7 @@ static void plan_job(const struct api_cache *cache, const struct spec_set *set, 
   }
 
   assert(item->revision || current);
-  if (!item->revision && !spec_same_rules(spec, current->spec))
+  if (current && !item->revision && !spec_same_rules(spec, current->spec))
     item->revision = with_rules(current, spec);
   item->runs = item->job->requested != (old ? old->requested : 0);
   if (may_start || !old)

@@ -151,6 +151,9 @@ int volume_rollback_begin(struct volume_edit *edit, const char *project, const c
   if (make_plan(edit->cache, project, snapshot, &plan, err) < 0)
     return -1;
 
+  const Model__VolumeCopy *first = plan.parts.copies[0];
+  assert(first);
+
   for (size_t i = 0; i < plan.parts.count; i++) {
     const Model__VolumeCopy *source = plan.parts.copies[i];
     Model__VolumeOperation op = MODEL__VOLUME_OPERATION__INIT;
@@ -161,10 +164,10 @@ int volume_rollback_begin(struct volume_edit *edit, const char *project, const c
     if (source)
       PB_SET(&op, source, source->number);
     else /* the space that its node must have */
-      PB_SET(&op, bytes, plan.parts.copies[0]->snapshot->bytes);
+      PB_SET(&op, bytes, first->snapshot->bytes);
 
     Model__VolumeFill fill = source ? MODEL__VOLUME_FILL__FILL_SNAPSHOT : MODEL__VOLUME_FILL__FILL_EMPTY;
-    volume_join_filled(edit, volume_edit_record(edit, plan.parts.records[i]), &op, fill, plan.parts.copies[0]->origin);
+    volume_join_filled(edit, volume_edit_record(edit, plan.parts.records[i]), &op, fill, first->origin);
   }
   return 0;
 }
