@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define SANDBOX_PREFIX "orca-sandbox--"
+#define SANDBOX_OPERATION_OWNER "operation " /* starts Sandbox.owner, before the operation's ID */
 
 static inline bool project_is_sandbox(const char *project) {
   return project && strncmp(project, SANDBOX_PREFIX, strlen(SANDBOX_PREFIX)) == 0;

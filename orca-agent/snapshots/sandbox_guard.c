@@ -16,6 +16,7 @@
 #define WATCH_SECONDS "15"
 #define WATCH_EVERY (10 * NS_PER_SEC) /* the watchers overlap, so that one is always measuring */
 #define WATCHER_NAMES 4u
+#define FAILURES_MAX 3u
 #define DISK_LOW "Docker's disk is almost full; free disk space and retry"
 
 struct sandbox_guard {
@@ -24,6 +25,7 @@ struct sandbox_guard {
   uint64_t last_free[DISKS];
   int64_t watch_at;
   unsigned watchers_started;
+  unsigned failures; /* of consecutive watchers */
 };
 
 static bool has_sandbox(const struct agent_core *core) {
@@ -60,13 +62,19 @@ static bool may_be_mount_point(const char *path) {
 
 static void on_watched(void *arg, int exit_code, const char *error) {
   struct sandbox_guard *guard = arg;
+  bool is_measured = exit_code == SNAPSHOT_TOOL_OK || exit_code == SNAPSHOT_TOOL_NO_SPACE;
+  guard->failures = is_measured ? 0 : guard->failures + 1;
   if (guard->agent->closing || exit_code == SNAPSHOT_TOOL_OK)
     return;
 
   guard->watch_at = 0;
   if (*error)
     log_warn("failed to measure the volume disk", "error", error);
-  stop_sandboxes(guard, exit_code == SNAPSHOT_TOOL_NO_SPACE ? DISK_LOW : "the volume disk cannot be measured; see `journalctl -u orca-agent`");
+
+  if (exit_code == SNAPSHOT_TOOL_NO_SPACE)
+    stop_sandboxes(guard, DISK_LOW);
+  else if (guard->failures >= FAILURES_MAX)
+    stop_sandboxes(guard, "the volume disk cannot be measured; see `journalctl -u orca-agent`");
 }
 
 static void watch_from_container(struct sandbox_guard *guard, const char *volumes) {

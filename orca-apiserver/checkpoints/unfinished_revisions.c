@@ -22,11 +22,11 @@ void unfinished_revision_mark_inactive(const struct api_cache *cache, const stru
       return;
 
   if (workload->gate != CHECKPOINT_GATE_OPEN || api_revision_failed(cache, project, member->name, member->target))
-    PB_SET(member, completed, true);
+    PB_SET(member, inactive, true);
 }
 
 static bool has_active_rollout(const Model__CheckpointMember *member) {
-  return unfinished_revision(member) && !member->completed;
+  return unfinished_revision(member) && !member->inactive;
 }
 
 void unfinished_revisions_note(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const Model__DataRollbackWork *work,

@@ -7,7 +7,7 @@
 
 /* Returns the revision that was replacing the service's running one, or 0. */
 uint64_t unfinished_revision(const Model__CheckpointMember *member);
-/* Sets `completed` if that revision has no instances, and its rollout has failed or not started. It then gets no note. */
+/* Sets `inactive` if that revision has no instances, and its rollout has failed or not started. It then gets no note. */
 void unfinished_revision_mark_inactive(const struct api_cache *cache, const struct workload *workload, Model__CheckpointMember *member);
 /* Adds a note for each such revision that a rollback to the checkpoint removes or does not restore. */
 void unfinished_revisions_note(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const Model__DataRollbackWork *work,

@@ -315,7 +315,7 @@ int sandbox_enqueue(struct record_writer *writer, const struct sandbox_plan *pla
     return -1;
 
   AUTO_PB Model__Sandbox *sandbox = pb_new(&model__sandbox__descriptor);
-  sandbox->owner = xasprintf("operation %s", operation);
+  sandbox->owner = xasprintf(SANDBOX_OPERATION_OWNER "%s", operation);
   sandbox->operation = xstrdup(operation);
   sandbox->node = xstrdup(plan->entries[0].node);
   PB_SET(sandbox, phase, MODEL__SANDBOX_PHASE__SANDBOX_QUEUED);

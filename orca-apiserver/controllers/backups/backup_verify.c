@@ -113,6 +113,10 @@ static bool check_service(const struct verification *v, struct backup_run *run, 
   if (!spec)
     return finish_with_note(v, "the sandbox was removed");
 
+  struct err err;
+  if (sandbox_check_not_stopped(cache, project->name, &err) < 0)
+    return finish_with_note(v, err.msg);
+
   /* A database without a probe can still crash during its recovery, or during the check. */
   struct startup startup =
       service_startup(cache, service, (struct startup_times){.started_ms = project->sandbox->since_ms, .now_ms = controller_now_ms(v->ctx)});

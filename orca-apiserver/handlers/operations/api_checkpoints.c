@@ -15,10 +15,11 @@
 
 /* ---- checkpoints ---- */
 
-/* Returns NULL if all copies are reachable. The caller frees the text. */
+/* Returns NULL if all required copies are reachable. The caller frees the text. */
 static char *describe_outage(const struct api_cache *cache, const Model__Checkpoint *checkpoint) {
   struct snapshot_parts parts;
   snapshot_parts_find(cache, checkpoint->project, checkpoint->snapshot, &parts);
+  snapshot_parts_omit_lost_replicas(cache, &parts);
 
   for (size_t i = 0; i < parts.count; i++)
     if (node_is_gone(cache, parts.copies[i]->node))

@@ -5,6 +5,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/spec/sandbox_name.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
@@ -47,7 +48,7 @@ struct preview_remains preview_remains_of_masking(const struct api_cache *cache,
   struct preview_remains remains = preview_remains_of_project(cache, operation->masking->sandbox);
 
   /* Until the sandbox gets its snapshot, the copies belong to production's volumes, with Sandbox.owner as their origin. */
-  AUTO_FREE char *owner = xasprintf("operation %s", operation->id);
+  AUTO_FREE char *owner = xasprintf(SANDBOX_OPERATION_OWNER "%s", operation->id);
   add_copies(cache, operation_project(operation), owner, &remains);
   return remains;
 }

@@ -74,6 +74,21 @@ static int check_node(const struct api_cache *cache, const char *node, const cha
   return 0;
 }
 
+void snapshot_parts_omit_lost_replicas(const struct api_cache *cache, struct snapshot_parts *parts) {
+  for (size_t i = parts->count; i-- > 0;) {
+    const char *node = PB_STR(parts->copies[i]->node);
+    if (!node_is_gone(cache, node) && strcmp(node, volume_home(parts->records[i])) == 0)
+      continue;
+
+    struct snapshot_parts rest = *parts;
+    rest.count--;
+    rest.records[i] = rest.records[rest.count];
+    rest.copies[i] = rest.copies[rest.count];
+    if (!snapshot_parts_problem(&rest))
+      *parts = rest;
+  }
+}
+
 int snapshot_check_volume(const struct api_cache *cache, const Model__VolumeRecord *record, struct err *err) {
   char id[VOLUME_ID_MAX], why[VOLUME_TEXT];
   volume_record_id(id, record);

@@ -17,6 +17,8 @@ struct snapshot_parts { /* borrowed from the cache */
 void snapshot_parts_find(const struct api_cache *cache, const char *project, const char *id, struct snapshot_parts *ret);
 /* Returns why the parts are not a complete snapshot, or NULL. One replica of each database may be missing. */
 const char *snapshot_parts_problem(const struct snapshot_parts *parts);
+/* Drops the dispensable copies that a rollback cannot reach. Their members start empty instead. */
+void snapshot_parts_omit_lost_replicas(const struct api_cache *cache, struct snapshot_parts *parts);
 
 /* Checks that the volume can be held, and that its node can take another copy. Fails with ERR_BUSY if a retry may succeed. */
 int snapshot_check_volume(const struct api_cache *cache, const Model__VolumeRecord *record, struct err *err);

@@ -79,22 +79,6 @@ static int add_other_members(const struct api_cache *cache, struct plan *plan, s
   return 0;
 }
 
-/* Such a member starts empty instead. */
-static void omit_lost_replicas(const struct api_cache *cache, struct snapshot_parts *parts) {
-  for (size_t i = parts->count; i-- > 0;) {
-    const char *node = PB_STR(parts->copies[i]->node);
-    if (!node_is_gone(cache, node) && strcmp(node, volume_home(parts->records[i])) == 0)
-      continue;
-
-    struct snapshot_parts rest = *parts;
-    rest.count--;
-    rest.records[i] = rest.records[rest.count];
-    rest.copies[i] = rest.copies[rest.count];
-    if (!snapshot_parts_problem(&rest))
-      *parts = rest;
-  }
-}
-
 static int check_reachable(const struct api_cache *cache, const struct plan *plan, size_t at, struct err *err) {
   const Model__VolumeRecord *record = plan->parts.records[at];
   const Model__VolumeCopy *copy = plan->parts.copies[at];
@@ -114,7 +98,7 @@ static int check_reachable(const struct api_cache *cache, const struct plan *pla
 static int make_plan(const struct api_cache *cache, const char *project, const char *snapshot, struct plan *plan, struct err *err) {
   struct snapshot_parts found;
   snapshot_parts_find(cache, project, snapshot, &found);
-  omit_lost_replicas(cache, &found);
+  snapshot_parts_omit_lost_replicas(cache, &found);
   plan->parts = found;
   const char *problem = snapshot_parts_problem(&found);
   if (problem)
@@ -163,7 +147,7 @@ int volume_rollback_begin(struct volume_edit *edit, const char *project, const c
     PB_SET(&op, work, MODEL__VOLUME_WORK__VOLUME_WORK_ROLLBACK);
     if (source)
       PB_SET(&op, source, source->number);
-    else /* the space that its node must have */
+    else if (first->snapshot->parts == 1) /* the space that its node must have; a total would include other volumes */
       PB_SET(&op, bytes, first->snapshot->bytes);
 
     Model__VolumeFill fill = source ? MODEL__VOLUME_FILL__FILL_SNAPSHOT : MODEL__VOLUME_FILL__FILL_EMPTY;

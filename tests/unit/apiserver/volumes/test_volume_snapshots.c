@@ -380,7 +380,7 @@ static void a_replica_without_space_fails_the_rollback_before_anything_stops(voi
 
   AUTO_PB Node__VolumeTasks *tasks = volume_tasks_of_node(CACHE, "n2");
   assert_true(tasks->n_tasks == 1 && tasks->tasks[0]->database);
-  assert_int_equal(tasks->tasks[0]->definition->size, 5000);
+  assert_int_equal(tasks->tasks[0]->definition->size, 0); /* the snapshot also has volume a, so the agent measures `from` */
   assert_string_equal(tasks->tasks[0]->from, volume_current(volume("pg@2"))->name);
 
   report("n2", "not enough disk space");
