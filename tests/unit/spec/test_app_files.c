@@ -39,7 +39,7 @@ static struct result read_app(struct app_files settings, const char *text) {
   if (app_files_read(&settings, &result.set, &faults) < 0) {
     AUTO_BUF struct buf first = BUF_INIT(sizeof result.fault - 1);
     spec_fault_print(&faults.list[0], &first);
-    strcpy(result.fault, buf_str(&first));
+    snprintf(result.fault, sizeof result.fault, "%s", buf_str(&first));
   }
   return result;
 }
