@@ -29,8 +29,9 @@ static bool is_returning_to_stable(const struct api_cache *cache, const Model__S
       continue;
 
     const Model__DeployedService *entry = deploy_find_service(deploy, service->project, service->name);
-    if (entry && entry->rolls && entry->created_ms == service->created_ms && entry->revision == service->revision &&
-        entry->generation == service->generation)
+    if (!entry || strcmp(PB_STR(entry->action), "start") == 0) /* a data rollback only restarted it */
+      continue;
+    if (entry->created_ms == service->created_ms && entry->revision == service->revision && entry->generation == service->generation)
       return true;
   }
   return false;
