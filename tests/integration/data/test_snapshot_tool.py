@@ -183,4 +183,4 @@ def test_a_database_is_sealed_only_as_a_primary_and_rolled_back_only_with_a_new_
     (volume / "data/standby.signal").unlink()
     refused = run("seal-for-rollback")
     assert refused.returncode == UNSUPPORTED and "Update the member image" in refused.stderr
-    assert run("seal").returncode == OK and os.listdir(volume) == ["data"]
+    assert run("seal").returncode == OK and sorted(os.listdir(volume)) == ["data", "only-copy"]
