@@ -7,7 +7,7 @@
 
 #include "orca-apiserver/state/cache.h"
 
-/* Adds the revisions to the parts for push_remember(), at the end of a deploy. state: the record during that deploy; may be NULL. */
+/* Adds each deployed service's revision number to `parts`, which push_remember() stores. `state` is the deploy's Git state, or NULL. */
 void push_add_revisions(const struct api_cache *cache, const Model__GitState *state, json_t *parts);
 /* Returns a new array of "PROJECT/NAME": the services and jobs that have returned to an earlier revision. */
 json_t *push_rolled_back(const struct api_cache *cache, const Model__GitState *state);

@@ -55,7 +55,7 @@ void infra_set_names(char ***list, size_t *count, const json_t *names);
 Model__GitState *infra_edit_commit(struct infra_sync *s, const char *result, const json_t *services);
 /* Writes the record, with an event where kind is not NULL. Takes state. */
 void infra_store(struct infra_sync *s, Model__GitState *state, const char *kind, const char *message);
-/* result: deployed, failed or held. */
+/* Stores the outcome of the commit. `result` is "deployed", "failed" or "held". */
 void infra_store_result(struct infra_sync *s, const char *result, const json_t *services, const char *text);
 
 /* ---- infra_deploy.c ---- */

@@ -12,7 +12,7 @@ bool reverted_masking_rules(const struct api_cache *cache, const Model__Service 
 
 /* These take a deep copy of the stored service, and its new revision. */
 
-/* Keeps the check failing if the revision still has the image that a rollback restored. */
+/* Marks a new revision that keeps the image from a rollback, so that reverted_masking_check() still refuses previews with data. */
 void reverted_masking_carry(const struct api_cache *cache, Model__Service *service, const Model__Revision *revision);
 /* Records that a user has accepted the revision's image and rules. */
 void reverted_masking_accept(Model__Service *service, const Model__Revision *revision);

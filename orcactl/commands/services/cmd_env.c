@@ -70,7 +70,7 @@ static void print_data(const json_t *preview) {
   }
 }
 
-/* Waits until it runs, has failed, or has gone, also through a restart of the API server. */
+/* Waits until the preview is running, has failed or has been removed. It reconnects if the API server restarts. */
 static int wait_for(struct ctl *ctl, const char *name, bool gone) {
   time_t until = time(NULL) + WAIT_SECS;
   char said[400] = "";

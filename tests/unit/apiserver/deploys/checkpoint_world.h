@@ -182,7 +182,7 @@ static inline int setup_shop(void **state) {
   put_volume(w, "files", "", "n1");
   put_volume(w, "pages", "", "n1");
 
-  /* A test's first deploy can fall in the same millisecond. */
+  /* Backdates the wiki's revision, which could otherwise have the same timestamp as the test's first deploy. */
   char revision_key[KEY_MAX];
   Model__Revision wiki = *api_cache_revision(&w->api.cache, "shop", "wiki", 1);
   PB_SET(&wiki, created_ms, wiki.created_ms - HOUR);
