@@ -11,6 +11,7 @@
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/checkpoints/deleted_services.h"
+#include "orca-apiserver/state/checkpoints/client_stop.h"
 #include "orca-apiserver/state/dependencies/service_dependencies.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/job_runs.h"
@@ -272,19 +273,8 @@ void workload_put_job(const struct workload *workload, const Model__Job *changed
 }
 
 void workload_set_stopped(const struct workload *workload, bool stopped, int64_t now_ms, struct storec_txn *txn) {
-  if (workload_is_stopped(workload) == stopped)
-    return;
-
-  if (workload->job) {
-    Model__Job job = *workload->job; /* shares its parts */
-    PB_SET(&job, suspended, stopped);
-    PB_SET(&job, updated_ms, now_ms);
-    workload_put_job(workload, &job, txn);
-    return;
-  }
-
-  Model__Service service = *workload->service; /* shares its parts */
-  PB_SET(&service, stopped, stopped || service.paused);
-  PB_SET(&service, updated_ms, now_ms);
-  api_put_service(txn, workload->mod, &service);
+  if (workload->job)
+    client_set_job_stopped(workload->job, workload->mod, stopped, now_ms, txn);
+  else
+    client_set_service_stopped(workload->service, workload->mod, stopped, now_ms, txn);
 }

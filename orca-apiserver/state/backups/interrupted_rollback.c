@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/state/checkpoints/checkpoint_records.h"
+#include "orca-apiserver/state/checkpoints/client_stop.h"
 #include "orca-apiserver/state/operations/operation.h"
 
 static bool predates_switch(struct volume_edit *edit, const struct recovery_volume *volume, int64_t stopped_ms) {
@@ -38,21 +39,13 @@ static void resume(const struct volume_edit *edit, const char *project, const ch
   uint64_t mod;
   const Model__Service *service = api_cache_service(edit->cache, project, name, &mod);
   if (service) {
-    Model__Service started = *service; /* shares its parts */
-    PB_SET(&started, stopped, service->paused);
-    api_put_service(edit->txn, mod, &started);
+    client_set_service_stopped(service, mod, false, edit->now_ms, edit->txn);
     return;
   }
 
   const Model__Job *job = api_cache_job(edit->cache, project, name, &mod);
-  if (!job)
-    return;
-
-  char key[KEY_MAX];
-  Model__Job resumed = *job; /* shares its parts */
-  PB_SET(&resumed, suspended, false);
-  key_service(key, KEY_JOBS, project, name);
-  api_put_at(edit->txn, key, mod, &resumed.base);
+  if (job)
+    client_set_job_stopped(job, mod, false, edit->now_ms, edit->txn);
 }
 
 void interrupted_rollback_release(struct volume_edit *edit, const struct recovery_plan *plan, const Model__Operation *operation,

@@ -194,6 +194,8 @@ static void a_newer_possible_client_must_be_stopped_first(void **state) {
   assert_true(service(w, "wiki")->stopped);
 }
 
+#define RECOVERED_MS (T0 + 2 * HOUR)
+
 /* Loses n1, and recovers the state of the `stop` phase with volume backups from this long after the start of that phase. */
 static const Model__Operation *recover_during_stop(struct world *w, int64_t after_ms) {
   roll_out(w, APP("2"), COMPLETE);
@@ -213,6 +215,7 @@ static const Model__Operation *recover_during_stop(struct world *w, int64_t afte
   recovery_plan(&w->api.cache, &plan);
   struct storec_txn *txn = storec_txn_new();
   struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  edit.now_ms = RECOVERED_MS;
   recovery_release(&edit, &plan);
   volume_edit_end(&edit);
   world_commit(w, txn, api_ignore_commit, NULL);
@@ -221,7 +224,13 @@ static const Model__Operation *recover_during_stop(struct world *w, int64_t afte
 
 static void a_recovery_starts_what_the_rollback_had_stopped(void **state) {
   struct world *w = *state;
+  const char *body = "{\"jobs\":[{\"project\":\"shop\",\"name\":\"nightly\",\"image\":\"x:1\",\"schedule\":\"0 3 * * *\",\"depends_on\":[\"db\"]}]}";
+  json_decref(answer_to(w, "POST", "/api/v1/deploy", "secret-admin", body, NULL, NULL, 200));
   recover_during_stop(w, -HOUR);
+
+  const Model__Job *job = api_cache_job(&w->api.cache, "shop", "nightly", NULL);
+  assert_false(job->suspended);
+  assert_int_equal(job->updated_ms, RECOVERED_MS);
   assert_false(service(w, "web")->stopped || service(w, "db")->stopped || service(w, "worker")->stopped);
   assert_true(service(w, "wiki")->stopped);
 }
