@@ -222,9 +222,8 @@ static int check_archive(struct rollback_plan *plan, const struct rollback_item 
     return 0;
   if (rollback_database_is_serving(cache, service))
     return err_set(err, ERR_CONFLICT,
-                   "archiving of %s/%s is failing (%.120s), so the database may not start after a rollback: retry when `orcactl db status` shows no "
-                   "error, or accept the "
-                   "downtime by running `orcactl stop %s/%s` first",
+                   "archiving of %s/%s is failing (%.120s), so the database may not start after a rollback: repair the archive and retry when "
+                   "`orcactl db status` shows no error, or accept the downtime by running `orcactl stop %s/%s` first",
                    service->project, service->name, problem, service->project, service->name);
 
   add_note(plan, xasprintf("archiving of %s is failing, and the database starts only when its archive is reachable", service->name));

@@ -18,7 +18,7 @@
 
 #define STORED_PARTS_MAX 8192 /* hashes in a request to orca-git, which has at most 1 MiB */
 
-/* Records a fetch that failed or found nothing to deploy. It writes the record only if that changes it. */
+/* Records a fetch that failed or found nothing to deploy. Skips the write if the record is unchanged. */
 static void store_fetch(struct infra_sync *s, const char *error) {
   const Model__GitState *old = git_state(s->ctx->cache, NULL);
   bool same_hosts = !s->hosts || (old && strcmp(PB_STR(old->known_hosts), s->hosts) == 0);
