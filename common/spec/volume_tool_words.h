@@ -32,13 +32,15 @@ enum snapshot_tool_exit {
   SNAPSHOT_TOOL_OK = 0,
   SNAPSHOT_TOOL_CHANGED = 10, /* files may have changed meanwhile, so the copy is not consistent */
   SNAPSHOT_TOOL_NO_SPACE = 11,
-  SNAPSHOT_TOOL_UNSUPPORTED = 12 /* a retry cannot succeed */
+  SNAPSHOT_TOOL_UNSUPPORTED = 12, /* a retry cannot succeed */
+  SNAPSHOT_TOOL_SAME_DISK = 13
 };
 
 struct snapshot_estimate {
   uint64_t bytes;
-  uint64_t pass_ms;  /* of the last live pass */
-  uint64_t pause_ms; /* a lower bound */
+  uint64_t pass_ms;        /* of the last live pass */
+  uint64_t pause_ms;       /* a lower bound */
+  uint64_t database_bytes; /* of the largest managed PostgreSQL volume; 0: none */
 };
 
 /* Parses the output of `copy`. */

@@ -15,6 +15,7 @@
 #include "common/json.h"
 #include "common/list.h"
 #include "common/log.h"
+#include "common/spec/rollout/sandbox_stop.h"
 #include "orca-agent/exec/attach_step.h"
 #include "orca-agent/exec/exec_marks.h"
 #include "orca-agent/exec/exec_process.h"
@@ -376,6 +377,15 @@ static void on_exit_inspected(void *arg, const struct docker_reply *reply) {
     s->wait = s->wait * 2 < EXIT_MAX ? s->wait * 2 : EXIT_MAX;
     return;
   }
+
+  /* The exit code could reach the master before the instance's status, and count as the command's own failure. */
+  const struct agent_instance *instance = agent_core_find_container(s->execs->ctx->agent->core, s->container);
+  if (instance && instance->sandbox_stop) {
+    AUTO_FREE char *why = xasprintf(SANDBOX_STOPPED "%s", instance->sandbox_stop);
+    exec_session_fail(s, ERR_CANCELLED, why);
+    return;
+  }
+
   if (!code && was_stopped(s)) {
     exec_session_fail(s, ERR_CANCELLED, "the one-off container was stopped before its command had finished");
     return;

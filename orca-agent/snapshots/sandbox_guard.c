@@ -2,6 +2,7 @@
 
 #include <mntent.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
@@ -15,6 +16,7 @@
 #define DISKS 3u
 #define WATCH_SECONDS "15"
 #define WATCH_EVERY (10 * NS_PER_SEC) /* the watchers overlap, so that one is always measuring */
+#define RETRY_DELAY (2 * NS_PER_SEC)
 #define WATCHER_NAMES 4u
 #define FAILURES_MAX 3u
 #define DISK_LOW "Docker's disk is almost full; free disk space and retry"
@@ -25,7 +27,8 @@ struct sandbox_guard {
   uint64_t last_free[DISKS];
   int64_t watch_at;
   unsigned watchers_started;
-  unsigned failures; /* of consecutive watchers */
+  unsigned failures; /* consecutive watcher failures */
+  bool is_same_disk; /* a watcher found the volumes on the disk of Docker's data directory */
 };
 
 static bool has_sandbox(const struct agent_core *core) {
@@ -62,34 +65,49 @@ static bool may_be_mount_point(const char *path) {
 
 static void on_watched(void *arg, int exit_code, const char *error) {
   struct sandbox_guard *guard = arg;
-  bool is_measured = exit_code == SNAPSHOT_TOOL_OK || exit_code == SNAPSHOT_TOOL_NO_SPACE;
-  guard->failures = is_measured ? 0 : guard->failures + 1;
-  if (guard->agent->closing || exit_code == SNAPSHOT_TOOL_OK)
+  if (guard->agent->closing)
     return;
 
-  guard->watch_at = 0;
-  if (*error)
-    log_warn("failed to measure the volume disk", "error", error);
+  guard->is_same_disk = exit_code == SNAPSHOT_TOOL_SAME_DISK;
+  if (exit_code == SNAPSHOT_TOOL_OK || guard->is_same_disk) {
+    guard->failures = 0;
+    return;
+  }
 
-  if (exit_code == SNAPSHOT_TOOL_NO_SPACE)
+  if (exit_code == SNAPSHOT_TOOL_NO_SPACE) {
+    guard->failures = 0;
+    guard->watch_at = 0;
     stop_sandboxes(guard, DISK_LOW);
-  else if (guard->failures >= FAILURES_MAX)
+    return;
+  }
+
+  log_warn("failed to measure the volume disk", "exit_code", log_i64(exit_code), "error", error);
+  guard->watch_at = loop_now(guard->agent->loop) + RETRY_DELAY;
+  if (++guard->failures >= FAILURES_MAX)
     stop_sandboxes(guard, "the volume disk cannot be measured; see `journalctl -u orca-agent`");
 }
 
-static void watch_from_container(struct sandbox_guard *guard, const char *volumes) {
+/* Only a watcher can tell whether `volumes` is a symlink to another disk. A mount is always watched, because it may have its own quota. */
+static json_t *watch_argument(const char *root, const char *volumes) {
+  struct stat st;
+  if (may_be_mount_point(volumes) || stat(root, &st) < 0)
+    return json_string(WATCH_SECONDS);
+  return json_sprintf(WATCH_SECONDS ":%ju", (uintmax_t)st.st_dev);
+}
+
+static void watch_from_container(struct sandbox_guard *guard, const char *root, const char *volumes) {
   const struct agent_core *core = guard->agent->core;
   int64_t now = loop_now(guard->agent->loop);
-  if (now < guard->watch_at)
+  if (guard->is_same_disk || now < guard->watch_at)
     return;
 
   struct statvfs fs;
   guard->watch_at = now + WATCH_EVERY;
-  if (statvfs(volumes, &fs) == 0 || !may_be_mount_point(volumes))
+  if (statvfs(volumes, &fs) == 0)
     return;
 
   AUTO_FREE char *name = xasprintf("orca-%s-%s-disk-watch-%u", core->cluster8, core->node, guard->watchers_started++ % WATCHER_NAMES);
-  json_t *args = json_pack("[s, s, s, s]", "snapshot", "watch", "/volumes", WATCH_SECONDS);
+  json_t *args = json_pack("[s, s, s, o]", "snapshot", "watch", "/volumes", watch_argument(root, volumes));
   json_t *mounts = json_pack("[o]", tool_container_bind(volumes, "/volumes", true));
   tool_run(guard->agent, name, tool_container_json(core, NULL, args, mounts, json_object()), on_watched, guard);
 }
@@ -98,10 +116,8 @@ static void watch_from_container(struct sandbox_guard *guard, const char *volume
 
 static void on_timer(void *arg) {
   struct sandbox_guard *guard = arg;
-  if (guard->agent->closing || !has_sandbox(guard->agent->core)) {
-    memset(guard->last_free, 0, sizeof guard->last_free);
+  if (guard->agent->closing || !has_sandbox(guard->agent->core))
     return;
-  }
 
   loop_timer_in(guard->agent->loop, &guard->timer, SNAPSHOT_SPACE_POLL_MS * NS_PER_MS);
   if (guard->agent->core->docker != AGENT_DOCKER_UP)
@@ -119,12 +135,17 @@ static void on_timer(void *arg) {
   if (is_low)
     stop_sandboxes(guard, DISK_LOW);
   else
-    watch_from_container(guard, volumes);
+    watch_from_container(guard, engine->root, volumes);
 }
 
 void sandbox_guard_follow(struct sandbox_guard *guard) {
-  if (guard && !loop_timer_is_set(&guard->timer) && has_sandbox(guard->agent->core))
-    loop_timer_in(guard->agent->loop, &guard->timer, 0);
+  if (!guard || loop_timer_is_set(&guard->timer) || !has_sandbox(guard->agent->core))
+    return;
+
+  memset(guard->last_free, 0, sizeof guard->last_free);
+  guard->failures = 0;
+  guard->is_same_disk = false;
+  loop_timer_in(guard->agent->loop, &guard->timer, 0);
 }
 
 struct sandbox_guard *sandbox_guard_open(struct agent_context *agent) {

@@ -4,6 +4,8 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
+#include <sys/stat.h>
 
 #include "common/alloc.h"
 #include "orca-agent/snapshots/snapshot_postgres.h"
@@ -64,10 +66,33 @@ static int measure(const char *from, const char *to, struct change_scan *source,
   return 0;
 }
 
+static int measure_largest_database(const char *root, uint64_t *ret, struct err *err) {
+  AUTO(close_directory) DIR *directory = opendir(root);
+  if (!directory)
+    return err_errno(err, errno, "%s", root);
+
+  uint64_t largest = 0;
+  for (const struct dirent *entry; (errno = 0, entry = readdir(directory));) {
+    struct change_scan scan = {0};
+    if (strstr(entry->d_name, SNAPSHOT_DATABASE_SUFFIX) && change_scan_walk(&scan, root, entry->d_name, err) < 0)
+      return -1;
+    largest = MAX(largest, scan.bytes);
+  }
+  if (errno)
+    return err_errno(err, errno, "%s", root);
+
+  *ret = largest;
+  return 0;
+}
+
 static int copy_live(const char *from, const char *to, bool write_behind, struct err *err) {
   struct change_scan source = {0};
   struct mirror_pass pass = {.write_behind = write_behind};
   if (measure(from, to, &source, &pass, err) < 0)
+    return -1;
+
+  uint64_t database_bytes = 0;
+  if (measure_largest_database(from, &database_bytes, err) < 0)
     return -1;
 
   int64_t previous_ms = INT64_MAX;
@@ -81,7 +106,8 @@ static int copy_live(const char *from, const char *to, bool write_behind, struct
     bool idle = !pass.unsettled && !pass.compared;
     bool converging = duration_ms > CHANGE_SLACK_S * INT64_C(1000) && duration_ms < previous_ms / 2;
     if (idle || n == PASSES_MAX || (pass.unsettled && !converging)) {
-      printf("%" PRIu64 " %" PRId64 " %d\n", source.bytes, duration_ms + pass.deferred_bytes / CACHED_BYTES_PER_MS, source.untracked);
+      printf("%" PRIu64 " %" PRId64 " %d %" PRIu64 "\n", source.bytes, duration_ms + pass.deferred_bytes / CACHED_BYTES_PER_MS, source.untracked,
+             database_bytes);
       return idle ? SNAPSHOT_TOOL_OK : SNAPSHOT_TOOL_CHANGED;
     }
 
@@ -150,9 +176,17 @@ static int check_fits(const char *from, const char *bytes, struct err *err) {
   return check_space(from, scan.bytes, err);
 }
 
-static int watch_space(const char *from, const char *seconds, struct err *err) {
+static int watch_space(const char *from, const char *argument, struct err *err) {
+  char *device;
+  int64_t seconds = strtoll(argument, &device, 10);
+  struct stat st;
+  if (stat(from, &st) < 0)
+    return err_errno(err, errno, "%s", from);
+  if (*device == ':' && strtoull(device + 1, NULL, 10) == st.st_dev)
+    return SNAPSHOT_TOOL_SAME_DISK;
+
   uint64_t last_free = 0;
-  for (int64_t end_ms = uptime_ms() + strtoll(seconds, NULL, 10) * 1000; uptime_ms() < end_ms; usleep(SNAPSHOT_SPACE_POLL_MS * 1000)) {
+  for (int64_t end_ms = uptime_ms() + seconds * 1000; uptime_ms() < end_ms; usleep(SNAPSHOT_SPACE_POLL_MS * 1000)) {
     struct statvfs fs;
     if (statvfs(from, &fs) < 0)
       return err_errno(err, errno, "%s", from);

@@ -1,14 +1,14 @@
 /* `orca-agent snapshot WORK FROM ARGUMENT`, which runs in a snapshot's container. FROM and TO have a directory for each volume.
  *
  *   copy FROM TO          copies while the writers run; prints the size in bytes, the estimated duration of a pass in ms,
- *                         and 1 if a file system does not track changes, else 0
+ *                         1 if a file system does not track changes (else 0), and the size of the largest database
  *   copy-to-disk FROM TO  the same, for a copy that will be sealed
  *   finish FROM TO        copies the last changes while the writers are paused
  *   seal FROM TO          prepares the copies of databases (snapshot_postgres.h), and flushes TO
  *   seal-for-rollback …   also checks that the databases could be rolled back
  *   restore FROM TO       copies a snapshot for a rollback, and flushes TO
  *   fits FROM BYTES       checks that FROM's disk has space for so many bytes; 0: for another copy of FROM
- *   watch FROM SECONDS    fails as soon as FROM's disk is running out of space
+ *   watch FROM SECONDS    fails as soon as FROM's disk is running out of space. With SECONDS:DEVICE, exits at once if FROM is on that device
  *   abandon FROM TO       empties TO, and prints a mark
  *   unchanged FROM MARK   checks that no file has changed since the mark
  *

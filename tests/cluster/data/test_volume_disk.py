@@ -20,6 +20,7 @@ stop_grace = "0s"
 placement.node = "n1"
 deploy = {{ checkpoint = true, min_ready = "0s" }}
 """
+WEB_WITH_DATA = WEB + 'volumes = ["data:/data"]\n'
 GROWS = 'release.command = ["sh", "-c", "while head -c 4000000 /dev/zero >>/data/rows; do sleep 0.1; done; exit 1"]\n'
 
 
@@ -34,27 +35,47 @@ def mount_volume_disk(node):
     node.sh(f"mount --make-rshared / && mount -t tmpfs -o size=600m,mode=701 tmpfs {VOLUMES}")
 
 
+def deploy_on_single_node(node):
+    node.load(IMAGE)
+    node.install(DEBS)
+    node.sh(f"orcactl init --name n1 --address {node.address} && systemctl start orca-master.target")
+    wait_for(lambda: "ready" in node.sh("orcactl nodes", check=False), 60, every=0.5)
+
+    node.write("/root/infra/cluster.toml", '[cluster]\nname = "test"\n')
+    node.write(FILE, WEB_WITH_DATA)
+    node.sh("orcactl -C /root/infra deploy 2>&1", timeout=120)
+
+
+def rehearse_growing_migration(node):
+    node.write(FILE, WEB_WITH_DATA + GROWS)
+    node.sh(f"systemd-run sh -c 'while sleep 0.05; do stat -f -c %a {VOLUMES}; done >/root/free'")
+    output = node.sh("orcactl -C /root/infra plan --rehearse -o json", check=False, timeout=180)
+    assert "could_not_rehearse" in output and "disk is almost full" in output, output
+    assert int(node.sh("sort -n /root/free | sed -n 1p")) > 0
+
+
 def test_a_growing_migration_is_stopped_before_the_disk_is_full():
     with SystemdNode("n1") as node:
         mount_volume_disk(node)
-        node.load(IMAGE)
-        node.install(DEBS)
-        node.sh(f"orcactl init --name n1 --address {node.address} && systemctl start orca-master.target")
-        wait_for(lambda: "ready" in node.sh("orcactl nodes", check=False), 60, every=0.5)
+        deploy_on_single_node(node)
+        rehearse_growing_migration(node)
 
-        service = WEB + 'volumes = ["data:/data"]\n'
-        node.write("/root/infra/cluster.toml", '[cluster]\nname = "test"\n')
-        node.write(FILE, service)
-        node.sh("orcactl -C /root/infra deploy 2>&1", timeout=120)
-
-        node.write(FILE, service + GROWS)
-        node.sh(f"systemd-run sh -c 'while sleep 0.05; do stat -f -c %a {VOLUMES}; done >/root/free'")
-        output = node.sh("orcactl -C /root/infra plan --rehearse -o json", check=False, timeout=180)
-        assert "could_not_rehearse" in output and "disk is almost full" in output, output
-        assert int(node.sh("sort -n /root/free | sed -n 1p")) > 0
-
-        node.write(FILE, service + 'release.command = ["sleep", "1"]\n')
+        node.write(FILE, WEB_WITH_DATA + 'release.command = ["sleep", "1"]\n')
         node.sh("orcactl -C /root/infra plan --rehearse 2>&1", timeout=180)
+
+
+def test_volumes_are_watched_only_behind_a_symlink_to_another_disk():
+    with SystemdNode("n1") as node:
+        deploy_on_single_node(node)
+        node.write(FILE, WEB_WITH_DATA + 'release.command = ["sleep", "35"]\n')
+        node.sh("orcactl -C /root/infra plan --rehearse 2>&1", timeout=180)
+        starts = node.sh("docker events --since 1 --until $(date +%s) --filter event=start")
+        assert starts.count("disk-watch") in (1, 2), starts  # the sandbox may have no instance between the release and the service
+
+        wait_for(lambda: "snapshot" not in node.sh("docker volume ls -q"), 90, every=1, message="the sandbox's volume is deleted")
+        node.sh("mkdir /disk && mount -t tmpfs -o size=600m tmpfs /disk")
+        node.sh(f"cp -a {VOLUMES} /disk/ && mv {VOLUMES} {VOLUMES}.old && ln -s /disk/volumes {VOLUMES}")
+        rehearse_growing_migration(node)
 
 
 def test_a_replica_needs_space_and_its_loss_leaves_the_undo():

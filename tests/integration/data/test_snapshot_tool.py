@@ -13,7 +13,7 @@ import pytest
 from file_trees import change_in_place, described, small_disk
 
 MIB = 1 << 20
-OK, CHANGED, NO_SPACE, UNSUPPORTED = 0, 10, 11, 12
+OK, CHANGED, NO_SPACE, UNSUPPORTED, SAME_DISK = 0, 10, 11, 12, 13
 
 
 class Trees:
@@ -184,3 +184,22 @@ def test_a_database_is_sealed_only_as_a_primary_and_rolled_back_only_with_a_new_
     refused = run("seal-for-rollback")
     assert refused.returncode == UNSUPPORTED and "Update the member image" in refused.stderr
     assert run("seal").returncode == OK and sorted(os.listdir(volume)) == ["data", "only-copy"]
+
+
+def test_a_database_is_measured_without_the_other_volumes(trees):
+    database = trees.source.with_name("pg@1+postgres")
+    database.mkdir()
+    (database / "table").write_bytes(os.urandom(MIB))
+    (trees.source / "upload").write_bytes(os.urandom(4 * MIB))
+
+    trees.run("copy")
+    total, _, _, largest_database = map(int, trees.output.split())
+    assert (total // MIB, largest_database // MIB) == (5, 1)
+
+
+def test_a_watcher_recognizes_the_disk_that_the_agent_measures(tmp_path):
+    def watch(argument):
+        return subprocess.run([orca.BIN / "orca-agent", "snapshot", "watch", tmp_path, argument], timeout=60, check=False).returncode
+
+    device = tmp_path.stat().st_dev
+    assert [watch(f"0:{device}"), watch(f"0:{device + 1}"), watch("0")] == [SAME_DISK, OK, OK]
