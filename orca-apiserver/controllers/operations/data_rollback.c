@@ -16,6 +16,7 @@
 #include "orca-apiserver/controllers/operations/operation_kind.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/state/volumes/rollback_members.h"
 #include "orca-apiserver/state/volumes/volume_rollback.h"
 #include "orca-apiserver/views/status_view.h"
 
@@ -215,6 +216,10 @@ static const char *wait_reason(const struct api_view *view) {
   return view->rollout && *PB_STR(view->rollout->phase) ? view->rollout->phase : view->status;
 }
 
+static char *recovery_advice(const struct operation_round *round) {
+  return rollback_members_advice(round->cache, operation_project(round->operation), round->operation->id);
+}
+
 static void report_wait(const struct operation_round *round, const Model__Deploy *deploy) {
   AUTO_BUF struct buf waits = BUF_INIT(NOTES_MAX);
   for (size_t i = 0; i < deploy->n_services; i++) {
@@ -228,9 +233,15 @@ static void report_wait(const struct operation_round *round, const Model__Deploy
     buf_printf(&waits, "%s%s (%s)", waits.len ? ", " : "", service->name, wait_reason(&view));
   }
 
+  AUTO_FREE char *advice = recovery_advice(round);
   if (waits.len)
-    operation_set_step(current_step(round), OPERATION(RUNNING), "waiting for %s; undo checkpoint: %s", buf_str(&waits),
-                       round->operation->data_rollback->undo);
+    operation_set_step(current_step(round), OPERATION(RUNNING), "%s%swaiting for %s; undo checkpoint: %s", PB_STR(advice), advice ? "; " : "",
+                       buf_str(&waits), round->operation->data_rollback->undo);
+}
+
+static char *describe_failure(const struct operation_round *round, const char *failure) {
+  AUTO_FREE char *advice = recovery_advice(round);
+  return xasprintf("code and data were switched, but the services are not ready: %s%s%s", failure, advice ? "; " : "", PB_STR(advice));
 }
 
 static void await_start(const struct operation_round *round) {
@@ -247,7 +258,7 @@ static void await_start(const struct operation_round *round) {
     return;
 
   AUTO_BUF struct buf notes = BUF_INIT(NOTES_MAX);
-  AUTO_FREE char *error = failure ? xasprintf("code and data were switched, but the services are not ready: %s", failure) : NULL;
+  AUTO_FREE char *error = failure ? describe_failure(round, failure) : NULL;
   operation_set_step(current_step(round), error ? OPERATION(FAILED) : OPERATION(SUCCEEDED), "%s" UNDO_ADVICE, list_unfinished(round, &notes),
                      operation->subject, operation->data_rollback->undo);
   operation_end(operation, error ? OPERATION(FAILED) : OPERATION(SUCCEEDED), error, round->now_ms);

@@ -32,6 +32,7 @@ struct snapshot_run {
   struct loop_timer timer;
   struct volume_snapshot_status status;
   char error[500];
+  uint64_t database_bytes[VOLUME_GROUP_MAX]; /* for each of `ends` */
 
   size_t count;
   struct volume_end ends[]; /* one for each node */
@@ -138,6 +139,7 @@ static int end_live_copy(struct snapshot_run *run, struct err *err) {
   for (size_t i = 0; i < run->count; i++) {
     estimate = snapshot_estimate_parse(buf_str(&run->ends[i].text));
     run->status.bytes += estimate.bytes;
+    run->database_bytes[i] = estimate.database_bytes;
     if (run->ends[i].exit_code == SNAPSHOT_TOOL_CHANGED && estimate.pause_ms > run->max_pause_ms)
       return too_slow(run, err);
   }
@@ -231,6 +233,13 @@ struct snapshot_run *snapshot_run_start(const struct controller_context *ctx, co
 
 const struct volume_snapshot_status *snapshot_run_status(const struct snapshot_run *run) {
   return &run->status;
+}
+
+uint64_t snapshot_run_database_bytes(const struct snapshot_run *run, const char *node) {
+  for (size_t i = 0; i < run->count; i++)
+    if (strcmp(run->ends[i].node, node) == 0)
+      return run->database_bytes[i];
+  return 0;
 }
 
 void snapshot_run_free(struct snapshot_run *run) {

@@ -11,6 +11,8 @@
 /* `ended` is called when the status is no longer COPYING, and never before this returns. */
 struct snapshot_run *snapshot_run_start(const struct controller_context *ctx, const struct volume_group *group, void (*ended)(void *arg), void *arg);
 const struct volume_snapshot_status *snapshot_run_status(const struct snapshot_run *run);
+/* Returns the size of the largest database that the node has copied, or 0. */
+uint64_t snapshot_run_database_bytes(const struct snapshot_run *run, const char *node);
 
 /* The nodes resume the writers and remove their containers. Accepts NULL. */
 void snapshot_run_free(struct snapshot_run *run);

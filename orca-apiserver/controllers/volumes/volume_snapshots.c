@@ -47,6 +47,18 @@ static bool claim(const struct volume_snapshots *snapshots, struct volume_edit *
   return false;
 }
 
+static void complete(struct volume_edit *edit, const struct volume_group *group, const struct snapshot_run *run) {
+  for (size_t i = 0; i < group->count; i++) {
+    Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
+    const Model__VolumeOperation *op = record->operation;
+    uint64_t bytes = snapshot_run_database_bytes(run, PB_STR(op->node));
+    if (op->database && bytes)
+      snapshot_part_set_bytes(PB_BORROW(volume_copy(record, op->copy)), bytes);
+  }
+
+  volume_snapshot_complete(edit, group, snapshot_run_status(run));
+}
+
 /* A run stays until no record names it, because the transaction with its result may fail. */
 static void follow(struct volume_snapshots *snapshots, struct volume_edit *edit, const struct volume_group *group, struct api_smap *unclaimed) {
   char key[KEY_MAX];
@@ -60,7 +72,7 @@ static void follow(struct volume_snapshots *snapshots, struct volume_edit *edit,
   if (status->state == VOLUME_SNAPSHOT_FAILED)
     volume_operation_fail(edit, group, status->error);
   else if (status->state == VOLUME_SNAPSHOT_COMPLETE && volume_group_is_reported(edit->cache, group))
-    volume_snapshot_complete(edit, group, status);
+    complete(edit, group, run);
 }
 
 void volume_snapshots_step(struct volume_snapshots *snapshots, struct volume_edit *edit) {

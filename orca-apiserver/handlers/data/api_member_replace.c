@@ -13,6 +13,7 @@
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/members.h"
+#include "orca-apiserver/state/volumes/rollback_members.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 
 struct replacement {
@@ -32,6 +33,8 @@ static int check_member(const struct api_cache *cache, const Model__Service *ser
                    service->project, service->name);
   if (c->member > members)
     return err_set(err, ERR_NOT_FOUND, "%s/%s has no member %u: it has %u", service->project, service->name, c->member, members);
+  if (rollback_members_check_discard(cache, service, c->member, err) < 0)
+    return -1;
   if (!c->force && !member_find_other(cache, service, c->member, true))
     return err_set(err, ERR_CONFLICT,
                    "no other member of %s/%s is ready, so member %u may have the only copy of the data: wait for another member, or discard the data "

@@ -7,6 +7,7 @@
 #include "common/spec/pairs.h"
 #include "common/spec/postgres_version.h"
 #include "common/spec/spec_table.h"
+#include "orca-apiserver/state/volumes/rollback_members.h"
 
 /* A preview has production's archive in its variables, and must not restore it. */
 const Model__ServiceSpec *archived_database_spec(const struct api_cache *cache, const Model__Service *service) {
@@ -67,13 +68,23 @@ static void set_variable(Model__ServiceSpec *spec, const char *name, const char 
     spec_pairs_add(&spec->base, "env", name, value);
 }
 
+static Model__Revision *revision_after_rollback(const struct api_cache *cache, const Model__Revision *revision) {
+  if (!rollback_members_expect_data(cache, revision->spec))
+    return NULL;
+
+  Model__Revision *guarded = api_copy_or_new(revision, &model__revision__descriptor);
+  set_variable(guarded->spec, "POSTGRES_ROLLED_BACK", "1");
+  return guarded;
+}
+
 Model__Revision *archived_database_revision(const struct api_cache *cache, const Model__Instance *instance, const Model__Revision *revision) {
-  const char *stanza = revision && instance->member ? postgres_archive_stanza(revision->spec) : NULL;
-  if (!stanza)
+  if (!revision || !revision->spec || !instance->member)
     return NULL;
-  const Model__VolumeCopy *copy = volume_current(archived_database_volume(cache, revision->spec, instance->member));
+
+  const char *stanza = postgres_archive_stanza(revision->spec);
+  const Model__VolumeCopy *copy = stanza ? volume_current(archived_database_volume(cache, revision->spec, instance->member)) : NULL;
   if (!copy || !copy->from_archive)
-    return NULL;
+    return revision_after_rollback(cache, revision);
 
   /* A database from `db restore` has these variables already, with the archive and the time that it started from. */
   Model__Revision *restoring = api_copy_or_new(revision, &model__revision__descriptor);

@@ -18,7 +18,8 @@ const Model__VolumeRecord *archived_database_volume(const struct api_cache *cach
 bool archived_database_is_lost(const struct api_cache *cache, const Model__Service *service);
 void archived_database_location(const Model__ServiceSpec *spec, char out[ARCHIVE_NAME_MAX]); /* "https://HOST/BUCKET/PATH (stanza db-17)" */
 
-/* Returns a copy of the revision with the restore variables, which the caller frees. NULL: the instance runs the revision unchanged. */
+/* Returns a copy of the revision with the variables of a restore or data rollback, which the caller frees.
+ * NULL: the instance runs the revision unchanged. */
 Model__Revision *archived_database_revision(const struct api_cache *cache, const Model__Instance *instance, const Model__Revision *revision);
 
 #endif

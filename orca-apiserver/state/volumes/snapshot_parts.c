@@ -1,15 +1,20 @@
 #include "orca-apiserver/state/volumes/snapshot_parts.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/role_holders.h"
 
 /* Only a nearly full disk is refused here. The node makes the exact check, since it knows the sizes and whether it has reflinks. */
 #define FULL_PERCENT 95u
 #define AMPLE_BYTES (UINT64_C(20) << 30)
+
+#define SIZE_MARK "bytes " /* VolumeCopy.mark of a database's copy, followed by its size */
 
 void snapshot_parts_find(const struct api_cache *cache, const char *project, const char *id, struct snapshot_parts *ret) {
   struct api_records all = volumes_of_project(cache, project);
@@ -58,6 +63,18 @@ const char *snapshot_parts_problem(const struct snapshot_parts *parts) {
       return "one of the snapshot's volumes was renamed";
   }
   return NULL;
+}
+
+void snapshot_part_set_bytes(Model__VolumeCopy *copy, uint64_t bytes) {
+  AUTO_FREE char *mark = xasprintf(SIZE_MARK "%" PRIu64, bytes);
+  api_set_text(&copy->mark, mark);
+}
+
+uint64_t snapshot_part_bytes(const Model__VolumeCopy *copy) {
+  const char *mark = PB_STR(copy->mark);
+  if (strncmp(mark, SIZE_MARK, strlen(SIZE_MARK)) != 0)
+    return copy->snapshot->bytes;
+  return strtoull(mark + strlen(SIZE_MARK), NULL, 10);
 }
 
 static int check_node(const struct api_cache *cache, const char *node, const char *volume, struct err *err) {

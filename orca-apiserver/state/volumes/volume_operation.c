@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/text_elide.h"
+#include "orca-apiserver/state/volumes/rollback_members.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 
@@ -192,7 +193,9 @@ static void switch_copies(struct volume_edit *edit, const struct volume_group *g
   for (size_t i = 0; i < group->count; i++) {
     Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
     const Model__VolumeOperation *op = record->operation;
-    replace_current(edit, record, op->into ? op->into : op->copy);
+    uint32_t next = op->into ? op->into : op->copy;
+    rollback_members_mark_copy(record, next);
+    replace_current(edit, record, next);
     if (op->saved)
       volume_set_replaced(edit, record, op->saved, op->id, true);
     if (op->undo)

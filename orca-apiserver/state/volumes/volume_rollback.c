@@ -15,6 +15,7 @@
 struct plan {
   struct snapshot_parts parts;
   const char *databases[VOLUME_GROUP_MAX];
+  uint64_t replica_bytes[VOLUME_GROUP_MAX]; /* the space that an empty replica needs */
 };
 
 /* ---- checks ---- */
@@ -73,6 +74,7 @@ static int add_other_members(const struct api_cache *cache, struct plan *plan, s
       return err_set(err, ERR_UNPROCESSABLE, "a rollback can replace at most %d volumes: restore backups instead", VOLUME_GROUP_MAX);
 
     plan->databases[plan->parts.count] = database;
+    plan->replica_bytes[plan->parts.count] = snapshot_part_bytes(plan->parts.copies[at]);
     plan->parts.copies[plan->parts.count] = NULL;
     plan->parts.records[plan->parts.count++] = slot;
   }
@@ -147,8 +149,8 @@ int volume_rollback_begin(struct volume_edit *edit, const char *project, const c
     PB_SET(&op, work, MODEL__VOLUME_WORK__VOLUME_WORK_ROLLBACK);
     if (source)
       PB_SET(&op, source, source->number);
-    else if (first->snapshot->parts == 1) /* the space that its node must have; a total would include other volumes */
-      PB_SET(&op, bytes, first->snapshot->bytes);
+    else
+      PB_SET(&op, bytes, plan.replica_bytes[i]);
 
     Model__VolumeFill fill = source ? MODEL__VOLUME_FILL__FILL_SNAPSHOT : MODEL__VOLUME_FILL__FILL_EMPTY;
     volume_join_filled(edit, volume_edit_record(edit, plan.parts.records[i]), &op, fill, first->origin);

@@ -62,6 +62,7 @@ def test_members_are_rehearsed_and_rolled_back(databases, tmp_path):
 
     output = d.ctl("rollback shop/web --with-data --yes 2>&1")
     insert_and_expect(d, "d", "a d")
+    assert d.ctl("exec shop/db --member 1 -- printenv POSTGRES_ROLLED_BACK") == "1"
 
     d.ctl(f"rollback shop/web --with-data --yes --checkpoint {re.findall('--checkpoint ([0-9a-z]+)', output)[-1]} 2>&1")
     insert_and_expect(d, "e", "a b c e")

@@ -62,6 +62,20 @@ def test_without_etcd_only_the_one_former_primary_starts():
     assert plan_unknown_database(empty(1, data="standby"), {}, True).action == "start"
 
 
+def test_empty_members_create_no_database_after_a_rollback(monkeypatch):
+    monkeypatch.setattr(member.etcd, "Etcd", lambda _: None)
+    monkeypatch.setattr(member.etcd, "knows_database", lambda _: False)
+    first = member.Member(member.Settings("db", 1, 3, {}))
+    first.facts, first.peers = lambda: empty(1), lambda: peers(empty(2), empty(3))
+    assert first.plan_database().action == "create"
+
+    monkeypatch.setenv("POSTGRES_ROLLED_BACK", "1")
+    assert first.plan_database().action == "wait" and "db restore" in first.plan_database().why
+
+    first.facts = lambda: empty(1, data="primary")
+    assert first.plan_database().action == "start"
+
+
 def test_a_slow_start_of_patroni_is_not_a_hang(monkeypatch):
     def is_live(status):
         monkeypatch.setattr(member.patroni, "call", lambda _: (status, ""))

@@ -2,8 +2,13 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/spec/feature_level.h"
+#include "common/spec/pairs.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/controllers/volumes/volume_reconcile.h"
+#include "orca-apiserver/state/backups/archived_databases.h"
+#include "orca-apiserver/state/operations/operation.h"
+#include "orca-apiserver/state/volumes/rollback_members.h"
+#include "orca-apiserver/state/volumes/snapshot_parts.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
@@ -380,7 +385,7 @@ static void a_replica_without_space_fails_the_rollback_before_anything_stops(voi
 
   AUTO_PB Node__VolumeTasks *tasks = volume_tasks_of_node(CACHE, "n2");
   assert_true(tasks->n_tasks == 1 && tasks->tasks[0]->database);
-  assert_int_equal(tasks->tasks[0]->definition->size, 0); /* the snapshot also has volume a, so the agent measures `from` */
+  assert_int_equal(tasks->tasks[0]->definition->size, 5000); /* the whole snapshot, since the database's size is unknown */
   assert_string_equal(tasks->tasks[0]->from, volume_current(volume("pg@2"))->name);
 
   report("n2", "not enough disk space");
@@ -389,8 +394,18 @@ static void a_replica_without_space_fails_the_rollback_before_anything_stops(voi
   assert_int_equal(volume_current(volume("pg@2"))->number, 1);
 }
 
-/* Rolls back three members, and then loses n2, which has member 2. */
-static void lose_node_after_rollback(uint32_t primary) {
+static void a_replica_needs_space_for_the_database_in_the_snapshot(void **state) {
+  (void)state;
+  put_members();
+  take_snapshot("pg@1", "db");
+  snapshot_part_set_bytes(PB_BORROW(volume_copy(volume_edit_record(begin(), volume("pg@1")), 2)), 700);
+  commit();
+
+  roll_back_until_stopped();
+  assert_int_equal(volume("pg@2")->operation->bytes, 700);
+}
+
+static void roll_back_three_members(uint32_t primary) {
   put_members();
   put_service(w, "shop", "db", 1, 3);
   put_volume("pg", "3", "n1", MODEL__VOLUME_STORAGE__STORAGE_DOCKER);
@@ -411,6 +426,11 @@ static void lose_node_after_rollback(uint32_t primary) {
 
   roll_back_until_stopped();
   commit_rollback();
+}
+
+/* n2 has member 2. */
+static void lose_node_after_rollback(uint32_t primary) {
+  roll_back_three_members(primary);
   delete_record(API_NODE_STATUS, "n2");
 }
 
@@ -460,6 +480,98 @@ static void an_undo_needs_the_primary_and_all_other_volumes(void **state) {
   EXPECT_SNAPSHOT("undo", MISSING);
 }
 
+/* ---- a member is lost after the switch ---- */
+
+static bool may_create_database(void) {
+  Model__Instance first = MODEL__INSTANCE__INIT;
+  PB_SET(&first, member, 1);
+  AUTO_PB Model__Revision *revision = archived_database_revision(CACHE, &first, api_cache_revision(CACHE, "shop", "db", 1));
+  return !revision || !pairs_find(revision->spec->env, revision->spec->n_env, "POSTGRES_ROLLED_BACK");
+}
+
+static void reset_member(uint32_t member, const char *id) {
+  struct member_reset reset;
+  if (volume_begin_member_reset(begin(), api_spec(CACHE, "shop", "db", 1), member, id, "", &reset, &err) < 0)
+    fail_msg("%s", err.msg);
+  commit();
+
+  for (int phase = 0; phase < 3; phase++)
+    complete_tasks();
+  assert_non_null(volume_operation_result(CACHE, "shop", id));
+}
+
+static void no_database_is_created_until_every_member_is_replaced(void **state) {
+  (void)state;
+  put_members();
+  take_snapshot("pg@1", "db");
+  roll_back_until_stopped();
+  assert_true(may_create_database());
+  commit_rollback();
+
+  now += INT64_C(365) * 86400000;
+  complete_tasks();
+  reset_member(1, "first");
+  assert_false(may_create_database());
+
+  reset_member(2, "second");
+  assert_true(may_create_database());
+}
+
+/* Loses the node of member 2 while the rollback `id` runs. */
+static void expect_recovery(const char *id, bool is_replaceable) {
+  AUTO_PB Model__Operation *operation = operation_new(CACHE, OPERATION_DATA_ROLLBACK, "admin", now);
+  api_set_text(&operation->id, id);
+  operation_put(CACHE, operation, begin()->txn);
+  commit();
+  assert_null(rollback_members_advice(CACHE, "shop", id));
+
+  delete_record(API_NODE_STATUS, "n2");
+  AUTO_FREE char *advice = rollback_members_advice(CACHE, "shop", id);
+  assert_non_null(strstr(PB_STR(advice), "node n2 is unreachable"));
+  assert_non_null(strstr(PB_STR(advice), is_replaceable ? "member replace shop/db 2 --force" : "db restore shop/db --to TIME"));
+  assert_int_equal(rollback_members_check_discard(CACHE, api_cache_service(CACHE, "shop", "db", NULL), 2, &err) == 0, is_replaceable);
+}
+
+static void undo_rollback(void) {
+  complete_tasks();
+  assert_int_equal(volume_rollback_begin(begin(), "shop", "undo", "again", &err), 0);
+  commit();
+  complete_tasks();
+
+  volume_rollback_stop(begin(), "shop", "again");
+  commit();
+  complete_tasks();
+  complete_tasks();
+
+  volume_rollback_commit(begin(), "shop", "again", &(struct volume_snapshot_request){.id = "redo", .origin = "test"});
+  commit();
+}
+
+static void the_member_with_the_only_copy_cannot_be_replaced(void **state) {
+  (void)state;
+  put_members();
+  take_snapshot("pg@2", "db");
+  roll_back_until_stopped();
+  commit_rollback();
+  expect_recovery("r", false);
+}
+
+static void a_replica_can_be_replaced_in_a_rollback_and_its_undo(void **state) {
+  (void)state;
+  roll_back_three_members(1);
+  expect_recovery("r", true);
+
+  undo_rollback();
+  expect_recovery("again", true);
+}
+
+static void the_former_primary_cannot_be_replaced_in_an_undo(void **state) {
+  (void)state;
+  roll_back_three_members(2);
+  undo_rollback();
+  expect_recovery("again", false);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, world_teardown)
 
 int main(void) {
@@ -475,6 +587,11 @@ int main(void) {
       TEST(a_replica_without_space_fails_the_rollback_before_anything_stops),
       TEST(an_undo_survives_the_loss_of_one_replica),
       TEST(an_undo_needs_the_primary_and_all_other_volumes),
+      TEST(a_replica_needs_space_for_the_database_in_the_snapshot),
+      TEST(no_database_is_created_until_every_member_is_replaced),
+      TEST(the_member_with_the_only_copy_cannot_be_replaced),
+      TEST(a_replica_can_be_replaced_in_a_rollback_and_its_undo),
+      TEST(the_former_primary_cannot_be_replaced_in_an_undo),
       TEST(replicas_start_empty_but_never_all_members),
       TEST(a_new_member_or_a_moved_volume_prevents_a_rollback),
   };

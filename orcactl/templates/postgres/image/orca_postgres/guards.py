@@ -78,13 +78,15 @@ def etcd_can_be_copied(peers: Peers) -> bool:
     return not peers or sum(1 for peer in peers.values() if peer and peer.etcd_healthy) > (len(peers) + 1) // 2
 
 
-def plan_unknown_database(me: Facts, peers: Peers, is_first: bool) -> Plan:
+def plan_unknown_database(me: Facts, peers: Peers, is_first: bool, was_rolled_back: bool = False) -> Plan:
     """etcd knows of no database, so Patroni would make whichever member starts first the primary, however old its data is."""
     silent = _silent(peers)
     if silent:
         return silent
     holders = [one for one in [me, *peers.values()] if one and one.data != "none"]
     primaries = [one.name for one in holders if one.data == "primary" or not peers]
+    if not holders and was_rolled_back:
+        return Plan("wait", "no member has the data that the rollback restored: restore the archive with `orcactl db restore --to TIME`")
     if not holders:
         return Plan("create") if is_first else Plan("wait", "waiting until the first member has created the database")
     if len(primaries) == 1:

@@ -146,7 +146,7 @@ class Member:
                 return guards.Plan("start")
         except Failure as wait:
             return guards.Plan("wait", str(wait))
-        return guards.plan_unknown_database(self.facts(), self.peers(), self.settings.number == 1)
+        return guards.plan_unknown_database(self.facts(), self.peers(), self.settings.number == 1, "POSTGRES_ROLLED_BACK" in os.environ)
 
     def continue_rollback(self) -> str:
         """Returns what it waits for."""
