@@ -53,7 +53,7 @@ static void complete(struct volume_edit *edit, const struct volume_group *group,
     const Model__VolumeOperation *op = record->operation;
     uint64_t bytes = snapshot_run_database_bytes(run, PB_STR(op->node));
     if (op->database && bytes)
-      snapshot_part_set_bytes(PB_BORROW(volume_copy(record, op->copy)), bytes);
+      PB_SET(volume_copy(record, op->copy)->snapshot, database_bytes, bytes);
   }
 
   volume_snapshot_complete(edit, group, snapshot_run_status(run));

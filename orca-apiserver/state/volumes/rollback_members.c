@@ -6,13 +6,12 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/members.h"
-#include "orca-apiserver/state/volumes/snapshot_parts.h"
+#include "orca-apiserver/state/volumes/volume_operation.h"
 
-#define ROLLED_BACK_MARK "rolled back" /* VolumeCopy.mark of an active copy */
 #define RESTORE_ADVICE "restore the archive with `orcactl db restore %s/%s --to TIME`"
 
 static bool is_marked(const Model__VolumeCopy *copy) {
-  return copy && strcmp(PB_STR(copy->mark), ROLLED_BACK_MARK) == 0;
+  return copy && copy->from_rollback;
 }
 
 static bool is_database_rollback(const Model__VolumeOperation *op) {
@@ -23,7 +22,7 @@ void rollback_members_mark_copy(Model__VolumeRecord *record, uint32_t number) {
   Model__VolumeCopy *current = PB_BORROW(volume_current(record));
   bool was_marked = is_marked(current);
   if (was_marked)
-    api_set_text(&current->mark, NULL);
+    PB_SET(current, from_rollback, false);
 
   bool keeps_mark = was_marked && record->operation->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE;
   if (!keeps_mark && !is_database_rollback(record->operation))
@@ -31,7 +30,7 @@ void rollback_members_mark_copy(Model__VolumeRecord *record, uint32_t number) {
 
   Model__VolumeCopy *next = PB_BORROW(volume_copy(record, number));
   assert(next);
-  api_set_text(&next->mark, ROLLED_BACK_MARK);
+  PB_SET(next, from_rollback, true);
 }
 
 bool rollback_members_expect_data(const struct api_cache *cache, const Model__ServiceSpec *spec) {
@@ -60,7 +59,7 @@ static bool is_indispensable(const struct api_cache *cache, const Model__VolumeR
       return true;
 
     const Model__VolumeCopy *source = volume_copy(slot, last->source);
-    has_other_primary |= source && strncmp(PB_STR(source->mark), SNAPSHOT_PRIMARY_MARK, strlen(SNAPSHOT_PRIMARY_MARK)) == 0;
+    has_other_primary |= source && source->primary_of;
   }
   return !has_other_primary;
 }

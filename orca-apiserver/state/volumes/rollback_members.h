@@ -5,8 +5,8 @@
 
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
-/* Call it before the record's operation activates the copy `number`. A rollback marks that copy, a move keeps the mark, and other operations drop it.
- */
+/* Updates `from_rollback` before the record's operation activates the copy `number`. A rollback sets it, a move keeps it, and other operations
+ * clear it. */
 void rollback_members_mark_copy(Model__VolumeRecord *record, uint32_t number);
 /* Returns whether a member's active copy is from a rollback. If all members are empty then, the database is lost rather than new. */
 bool rollback_members_expect_data(const struct api_cache *cache, const Model__ServiceSpec *spec);

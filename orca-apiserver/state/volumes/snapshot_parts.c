@@ -1,20 +1,14 @@
 #include "orca-apiserver/state/volumes/snapshot_parts.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/cleanup.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/role_holders.h"
 
 /* Only a nearly full disk is refused here. The node makes the exact check, since it knows the sizes and whether it has reflinks. */
 #define FULL_PERCENT 95u
 #define AMPLE_BYTES (UINT64_C(20) << 30)
-
-#define SIZE_MARK "bytes " /* VolumeCopy.mark of a database's copy, followed by its size */
 
 void snapshot_parts_find(const struct api_cache *cache, const char *project, const char *id, struct snapshot_parts *ret) {
   struct api_records all = volumes_of_project(cache, project);
@@ -34,14 +28,13 @@ void snapshot_parts_find(const struct api_cache *cache, const char *project, con
 /* The primary has every commit from before the members were stopped. Each later one is on two members, so one replica is dispensable. Replicas alone
  * prove nothing: they may still have been copying the database. */
 static bool is_primary_missing_one_replica(const struct snapshot_parts *parts, size_t at) {
-  const char *mark = PB_STR(parts->copies[at]->mark);
-  if (strncmp(mark, SNAPSHOT_PRIMARY_MARK, strlen(SNAPSHOT_PRIMARY_MARK)) != 0)
+  if (!parts->copies[at]->primary_of)
     return false;
 
   size_t present = 0;
   for (size_t i = 0; i < parts->count; i++)
     present += strcmp(parts->records[i]->name, parts->records[at]->name) == 0;
-  return present + 1 == strtoul(mark + strlen(SNAPSHOT_PRIMARY_MARK), NULL, 10);
+  return present + 1 == parts->copies[at]->primary_of;
 }
 
 const char *snapshot_parts_problem(const struct snapshot_parts *parts) {
@@ -63,18 +56,6 @@ const char *snapshot_parts_problem(const struct snapshot_parts *parts) {
       return "one of the snapshot's volumes was renamed";
   }
   return NULL;
-}
-
-void snapshot_part_set_bytes(Model__VolumeCopy *copy, uint64_t bytes) {
-  AUTO_FREE char *mark = xasprintf(SIZE_MARK "%" PRIu64, bytes);
-  api_set_text(&copy->mark, mark);
-}
-
-uint64_t snapshot_part_bytes(const Model__VolumeCopy *copy) {
-  const char *mark = PB_STR(copy->mark);
-  if (strncmp(mark, SIZE_MARK, strlen(SIZE_MARK)) != 0)
-    return copy->snapshot->bytes;
-  return strtoull(mark + strlen(SIZE_MARK), NULL, 10);
 }
 
 static int check_node(const struct api_cache *cache, const char *node, const char *volume, struct err *err) {

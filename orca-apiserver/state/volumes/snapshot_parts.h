@@ -5,8 +5,6 @@
 #include "orca-apiserver/state/volumes/volume_operation.h"
 
 #define SNAPSHOT_COPY_PREFIX "-snapshot" /* of the name of a copy that was created for a snapshot */
-/* VolumeCopy.mark of the primary's copy in an undo snapshot, followed by the number of members. */
-#define SNAPSHOT_PRIMARY_MARK "primary of "
 
 struct snapshot_parts { /* borrowed from the cache */
   const Model__VolumeRecord *records[VOLUME_GROUP_MAX];
@@ -19,10 +17,6 @@ void snapshot_parts_find(const struct api_cache *cache, const char *project, con
 const char *snapshot_parts_problem(const struct snapshot_parts *parts);
 /* Drops the dispensable copies that a rollback cannot reach. Their members start empty instead. */
 void snapshot_parts_omit_lost_replicas(const struct api_cache *cache, struct snapshot_parts *parts);
-
-void snapshot_part_set_bytes(Model__VolumeCopy *copy, uint64_t bytes);
-/* Returns the recorded size of the copy, or else that of its whole snapshot. 0: the copy is part of an undo snapshot, which is not measured. */
-uint64_t snapshot_part_bytes(const Model__VolumeCopy *copy);
 
 /* Checks that the volume can be held, and that its node can take another copy. Fails with ERR_BUSY if a retry may succeed. */
 int snapshot_check_volume(const struct api_cache *cache, const Model__VolumeRecord *record, struct err *err);

@@ -185,7 +185,7 @@ static void keep_for_undo(Model__VolumeRecord *record, uint32_t replaced) {
   copy->expires_ms = undo->expires_ms;
   copy->snapshot = TAKE(undo->snapshot);
   api_set_text(&copy->origin, undo->origin);
-  api_set_text(&copy->mark, undo->mark);
+  PB_SET(copy, primary_of, undo->primary_of);
   pb_free(undo);
 }
 

@@ -5,7 +5,6 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "common/cleanup.h"
 #include "orca-apiserver/state/volumes/snapshot_parts.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 
@@ -17,6 +16,10 @@ struct plan {
   const char *databases[VOLUME_GROUP_MAX];
   uint64_t replica_bytes[VOLUME_GROUP_MAX]; /* the space that an empty replica needs */
 };
+
+static uint64_t replica_size(const Model__SnapshotPart *source) {
+  return source->has_database_bytes ? source->database_bytes : source->bytes;
+}
 
 /* ---- checks ---- */
 
@@ -74,7 +77,7 @@ static int add_other_members(const struct api_cache *cache, struct plan *plan, s
       return err_set(err, ERR_UNPROCESSABLE, "a rollback can replace at most %d volumes: restore backups instead", VOLUME_GROUP_MAX);
 
     plan->databases[plan->parts.count] = database;
-    plan->replica_bytes[plan->parts.count] = snapshot_part_bytes(plan->parts.copies[at]);
+    plan->replica_bytes[plan->parts.count] = replica_size(plan->parts.copies[at]->snapshot);
     plan->parts.copies[plan->parts.count] = NULL;
     plan->parts.records[plan->parts.count++] = slot;
   }
@@ -198,7 +201,7 @@ static Model__VolumeCopy *new_copy(Model__VolumeRecord *record) {
   return copy;
 }
 
-/* The new copy holds the mark until the commit, so an aborted rollback leaves none. */
+/* The new copy holds `primary_of` until the commit, so an aborted rollback leaves none. */
 void volume_rollback_note_primaries(struct volume_edit *edit, const char *project, const char *id) {
   struct volume_group group;
   if (!volume_group_find(edit->cache, project, id, &group))
@@ -210,12 +213,12 @@ void volume_rollback_note_primaries(struct volume_edit *edit, const char *projec
     if (!database || !record->member || record->member != snapshot_primary_member(edit->cache, project, database))
       continue;
 
-    size_t members = 0;
+    uint32_t members = 0;
     for (size_t other = 0; other < group.count; other++)
       members += strcmp(group.records[other]->name, record->name) == 0;
 
-    AUTO_FREE char *mark = xasprintf(SNAPSHOT_PRIMARY_MARK "%zu", members);
-    api_set_text(&new_copy(volume_edit_record(edit, record))->mark, mark);
+    Model__VolumeCopy *copy = new_copy(volume_edit_record(edit, record));
+    PB_SET(copy, primary_of, members);
   }
 }
 
@@ -237,7 +240,8 @@ void volume_rollback_commit(struct volume_edit *edit, const char *project, const
     PB_SET(record->operation->undo, moment_ms, edit->now_ms);
 
     Model__VolumeCopy *copy = new_copy(record);
-    record->operation->undo->mark = TAKE(copy->mark);
+    PB_SET(record->operation->undo, primary_of, copy->primary_of);
+    PB_SET(copy, primary_of, 0);
   }
   volume_operation_advance(edit, &group);
 }

@@ -398,7 +398,8 @@ static void a_replica_needs_space_for_the_database_in_the_snapshot(void **state)
   (void)state;
   put_members();
   take_snapshot("pg@1", "db");
-  snapshot_part_set_bytes(PB_BORROW(volume_copy(volume_edit_record(begin(), volume("pg@1")), 2)), 700);
+  Model__SnapshotPart *measured = volume_copy(volume_edit_record(begin(), volume("pg@1")), 2)->snapshot;
+  PB_SET(measured, database_bytes, 700);
   commit();
 
   roll_back_until_stopped();
