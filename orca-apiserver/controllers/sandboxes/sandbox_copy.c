@@ -62,7 +62,9 @@ static int add_volumes(const struct step *s, Model__SandboxService *entry, struc
       api_set_text(&entry->node, volume_home(sources->records[i]));
     return 0;
   }
-  return err_set(err, ERR_CONFLICT, "the volumes of %s no longer exist", entry->name);
+  return err_set(err, ERR_CONFLICT,
+                 "%s has no data to copy, because it has not started yet or its volumes are gone: start it, or deploy without a rehearsal",
+                 entry->name);
 }
 
 /* ---- the nodes ---- */

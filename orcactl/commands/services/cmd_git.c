@@ -22,6 +22,8 @@ static void print_result(const json_t *state) {
   const json_t *rolled_back = json_object_get(state, "rolled_back");
   if (strcmp(result, "deployed") != 0 || !json_array_size(rolled_back)) {
     view_line("Result", *result ? result : "not deployed yet");
+    if (strcmp(result, "deploying") == 0)
+      view_line("Note", "later commits wait until this deploy has ended; `orcactl status` shows its rollouts");
     return;
   }
 
