@@ -6,6 +6,11 @@
 
 /* Returns the reason of a failing archive check that the restored spec would not repair, or NULL. */
 const char *rollback_archive_problem(const struct api_cache *cache, const Model__ServiceSpec *restored);
-bool rollback_database_is_serving(const struct api_cache *cache, const Model__Service *service);
+/* Returns NULL if the database is down. */
+const Model__Instance *rollback_serving_primary(const struct api_cache *cache, const Model__Service *service);
+/* Returns the instance that can test the archive of the restored spec, or NULL. */
+const Model__Instance *rollback_archive_tester(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *restored);
+/* Sets the error for a serving database, and returns -1. */
+int rollback_archive_refuse(const Model__Service *service, const char *problem, struct err *err);
 
 #endif

@@ -210,21 +210,23 @@ static int check_can_stop(const struct workloads *all, const struct workload *wo
   return 0;
 }
 
-/* A database that is already down loses nothing by waiting for its archive. */
-static int check_archive(struct rollback_plan *plan, const struct rollback_item *item, struct err *err) {
-  const struct api_cache *cache = plan->all.cache;
+const Model__ServiceSpec *rollback_plan_restored_holder(const struct rollback_plan *plan, const struct rollback_item *item) {
   const Model__Service *service = item->workload->service;
   if (!service || !item->starts || !workload_holds(item->workload, plan->checkpoint))
-    return 0;
+    return NULL;
+  return api_spec(plan->all.cache, service->project, service->name, item->revision);
+}
 
-  const char *problem = rollback_archive_problem(cache, api_spec(cache, service->project, service->name, item->revision));
+/* A database that is already down loses nothing by waiting for its archive. */
+static int check_archive(struct rollback_plan *plan, const struct rollback_item *item, struct err *err) {
+  const Model__ServiceSpec *restored = rollback_plan_restored_holder(plan, item);
+  const char *problem = restored ? rollback_archive_problem(plan->all.cache, restored) : NULL;
   if (!problem)
     return 0;
-  if (rollback_database_is_serving(cache, service))
-    return err_set(err, ERR_CONFLICT,
-                   "archiving of %s/%s is failing (%.120s), so the database may not start after a rollback: repair the archive and retry when "
-                   "`orcactl db status` shows no error, or accept the downtime by running `orcactl stop %s/%s` first",
-                   service->project, service->name, problem, service->project, service->name);
+
+  const Model__Service *service = item->workload->service;
+  if (rollback_serving_primary(plan->all.cache, service))
+    return rollback_archive_refuse(service, problem, err);
 
   add_note(plan, xasprintf("archiving of %s is failing, and the database starts only when its archive is reachable", service->name));
   return 0;

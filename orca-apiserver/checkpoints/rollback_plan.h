@@ -36,4 +36,7 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
 /* Replaces the members of `work` with the present state of the items, in the same order. */
 void rollback_plan_record(const struct rollback_plan *plan, Model__DataRollbackWork *work);
 
+/* Returns the spec with which the item starts on restored volumes, or NULL if it is not such a service. */
+const Model__ServiceSpec *rollback_plan_restored_holder(const struct rollback_plan *plan, const struct rollback_item *item);
+
 #endif

@@ -1,6 +1,6 @@
 /* `orcactl rollback --with-data`.
  *
- *   copy   fills new copies of the volumes from the checkpoint, while the services run
+ *   copy   fills new copies of the volumes from the checkpoint and tests the WAL archives, while the services run
  *   stop   stops all clients of the data. It ends with the one transaction that switches code and data (checkpoints/rollback_switch.h)
  *   start  follows the rollouts
  *
@@ -11,16 +11,19 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/access/operation_access.h"
+#include "orca-apiserver/checkpoints/rollback_archive.h"
 #include "orca-apiserver/checkpoints/rollback_switch.h"
 #include "orca-apiserver/checkpoints/unfinished_revisions.h"
 #include "orca-apiserver/controllers/operations/operation_kind.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/job_runs.h"
+#include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/volumes/rollback_members.h"
 #include "orca-apiserver/state/volumes/volume_rollback.h"
 #include "orca-apiserver/views/status_view.h"
 
 #define STOP_TIMEOUT_MINUTES 15
+#define ARCHIVE_TIMEOUT_MS 120000
 #define NOTES_MAX 8192u
 #define UNDO_ADVICE "to undo the rollback, run `orcactl rollback %s --with-data --checkpoint %s`"
 
@@ -79,9 +82,44 @@ static int begin(const struct operation_round *round, const Model__Checkpoint *c
   return 0;
 }
 
+/* The periodic check of an idle database can be 30 minutes old. Returns 1 if the rollback may continue, 0 while the test runs, or -1. */
+static int test_archive(const struct operation_round *round, const struct rollback_plan *plan, const struct rollback_item *item, struct err *err) {
+  const Model__Service *service = item->workload->service;
+  const Model__ServiceSpec *restored = rollback_plan_restored_holder(plan, item);
+  if (!restored)
+    return 1;
+
+  char id[SERVICE_ID_MAX];
+  Model__OperationStep *step = operation_find_step(round->operation, "archive", service_id(id, service->project, service->name));
+  if (step && step->state == OPERATION(SUCCEEDED))
+    return 1;
+
+  const struct instance_command command = {
+      .instance = rollback_archive_tester(round->cache, service, restored), .action = ENGINE_ARCHIVE_WAL, .timeout_ms = ARCHIVE_TIMEOUT_MS};
+  if (!command.instance)
+    return step ? err_set(err, ERR_CONFLICT, "%s lost its primary during the archive test: run the rollback again", id) : 1;
+
+  step = operation_add_step(round->operation, "archive", id);
+  const struct task_result result = task_command(round->tasks, round->operation, &command, "test write", false);
+  if (result.state == TASK_FAILED) {
+    operation_set_step(step, OPERATION(FAILED), "%s", result.error);
+    return rollback_archive_refuse(service, result.error, err);
+  }
+
+  bool passed = result.state == TASK_SUCCEEDED;
+  operation_set_step(step, passed ? OPERATION(SUCCEEDED) : OPERATION(RUNNING), "testing the WAL archive");
+  return passed;
+}
+
 static int stop_clients(const struct operation_round *round, struct rollback_plan *plan, struct err *err) {
   if (check_plan(round, plan, err) < 0)
     return -1;
+
+  for (size_t i = 0; i < plan->count; i++) {
+    int rc = test_archive(round, plan, &plan->items[i], err);
+    if (rc <= 0)
+      return rc;
+  }
 
   rollback_plan_record(plan, round->operation->data_rollback);
   PB_SET(round->operation->data_rollback, stopped, true);

@@ -40,6 +40,21 @@ def insert_and_expect(databases, row, rows):
     wait_for(lambda: on_members() == [rows] * 3, 30, every=1, message=f"all members have {rows}")
 
 
+def last_checkpoint(output):
+    return re.findall("--checkpoint ([0-9a-z]+)", output)[-1]
+
+
+def expect_refusal_with_read_only_archive(databases, archive, checkpoint):
+    """The periodic check needs minutes to detect this."""
+    started = databases.sql("select pg_postmaster_start_time()")
+    for directory in archive.glob("**/"):
+        directory.chmod(0o555)
+
+    refusal = databases.ctl(f"rollback shop/web --with-data --yes --checkpoint {checkpoint} 2>&1; echo exit code $?")
+    assert "archiving of shop/db is failing" in refusal and refusal.endswith("exit code 1")
+    assert databases.sql("select pg_postmaster_start_time()") == started
+
+
 def test_members_are_rehearsed_and_rolled_back(databases, tmp_path):
     d = databases
     d.ctl("deploy 2>&1")
@@ -64,8 +79,11 @@ def test_members_are_rehearsed_and_rolled_back(databases, tmp_path):
     insert_and_expect(d, "d", "a d")
     assert d.ctl("exec shop/db --member 1 -- printenv POSTGRES_ROLLED_BACK") == "1"
 
-    d.ctl(f"rollback shop/web --with-data --yes --checkpoint {re.findall('--checkpoint ([0-9a-z]+)', output)[-1]} 2>&1")
+    output = d.ctl(f"rollback shop/web --with-data --yes --checkpoint {last_checkpoint(output)} 2>&1")
     insert_and_expect(d, "e", "a b c e")
 
     d.ctl("db restore shop/db --to latest 2>&1")
     assert d.sql(ROWS, "db-restored") == "a b c e"
+
+    d.ctl("stop shop/db-restored")
+    expect_refusal_with_read_only_archive(d, tmp_path, last_checkpoint(output))

@@ -62,6 +62,7 @@ class Member:
         self.settings_applied = False
         self.marker = ""
         self.wal_position: list[int] = []
+        self.tried_archive = False
         self.peer_deadline = time.monotonic() + ROLLBACK_PEER_TIMEOUT
         self.backup: Optional[threading.Thread] = None
         self.backup_error = ""
@@ -148,6 +149,15 @@ class Member:
             return guards.Plan("wait", str(wait))
         return guards.plan_unknown_database(self.facts(), self.peers(), self.settings.number == 1, "POSTGRES_ROLLED_BACK" in os.environ)
 
+    def newest_archived_timeline(self) -> int:
+        if not archive.is_wanted():
+            return 0
+
+        if not self.tried_archive:  # a request to an unreachable bucket takes a minute to fail
+            self.note("database", "the data rollback is reading the archive")
+            self.tried_archive = True
+        return timelines.Repository(variable("PGBACKREST_STANZA")).newest_timeline()
+
     def continue_rollback(self) -> str:
         """Returns what it waits for."""
         try:
@@ -158,7 +168,7 @@ class Member:
             plan = guards.plan_rollback(self.facts(), self.peers(), rollback.ONLY_COPY.exists())
             if plan.action == "wait":
                 return plan.why
-            newest = timelines.Repository(variable("PGBACKREST_STANZA")).newest_timeline() if archive.is_wanted() else 0
+            newest = self.newest_archived_timeline()
         except Failure as wait:
             return f"the data rollback cannot continue yet: {wait}"
 
