@@ -27,6 +27,7 @@ FILE_TEXT(unit_helpers, "orca-helper-.service.d/sandbox.conf");
 HELPER_TEXTS(git);
 HELPER_TEXTS(acme);
 HELPER_TEXTS(login);
+HELPER_TEXTS(credential);
 HELPER_TEXTS(chat);
 HELPER_TEXTS(notify);
 HELPER_TEXTS(fetch);
@@ -56,6 +57,8 @@ const struct unit_file unit_files[] = {
     {HELPER_TASK(acme), true},
     {HELPER_SOCKET(login), true},
     {HELPER_TASK(login), true},
+    {HELPER_SOCKET(credential), true},
+    {HELPER_TASK(credential), true},
     {HELPER_SOCKET(chat), true},
     {HELPER_TASK(chat), true},
     {HELPER_SOCKET(notify), true},

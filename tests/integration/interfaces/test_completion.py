@@ -2,7 +2,7 @@
 import shutil
 import subprocess
 
-from orca import BIN
+from orca import BIN, ROOT
 
 ORCACTL = str(BIN / "orcactl")
 
@@ -70,6 +70,12 @@ def test_names_come_from_the_cluster(cluster):
     assert cluster.ctl("ps", "web", "-p", "other", check=False).returncode == 1 and cluster.ctl("ps", "web", "-p", "shop").stdout == "No instances.\n"
     cluster.stop()
     assert names("scale", "") == []
+
+
+def test_install_service_has_the_units_of_every_helper():
+    printed = subprocess.run([ORCACTL, "install-service", "--role", "master", "--print"], capture_output=True, text=True, check=True, timeout=30).stdout
+    units = [path.name for path in (ROOT / "deploy/systemd").glob("orca-helper-*")]
+    assert units and not [name for name in units if f"system/{name}" not in printed]
 
 
 def test_install_service_needs_systemd():
