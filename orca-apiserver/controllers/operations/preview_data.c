@@ -307,7 +307,7 @@ static void report_failed_sandbox(const struct masking *m) {
   const Model__Sandbox *sandbox = m->project->sandbox;
   Model__OperationStep *step = current_step(m);
   AUTO_FREE char *output = xasprintf("%s%s%s", PB_STR(sandbox->error), sandbox->limitation ? "\nIn the sandbox, " : "", PB_STR(sandbox->limitation));
-  AUTO_FREE char *error = sandbox->failed_service ? xasprintf("%s did not start on the restored data", sandbox->failed_service)
+  AUTO_FREE char *error = sandbox->failed_service ? xasprintf("%s could not be restored and started for masking", sandbox->failed_service)
                                                   : xstrdup("the sandbox for masking the data failed");
 
   fail_step(m, step ? step : m->operation->steps[0], error, output);
