@@ -20,6 +20,10 @@ const Model__GitState *git_state(const struct api_cache *cache, uint64_t *mod) {
   return state && repo && strcmp(PB_STR(state->repo), repo->repo) == 0 ? state : NULL;
 }
 
+const char *git_deploying_master(const Model__GitState *state) {
+  return state && strcmp(PB_STR(state->result), "deploying") == 0 ? PB_STR(state->node) : NULL;
+}
+
 bool git_state_has(const Model__GitState *state, const char *project, const char *name) {
   char id[GIT_STATE_ID_MAX];
   snprintf(id, sizeof id, "%s/%s", project, name);

@@ -15,6 +15,8 @@
 const Model__GitRepo *git_repo(const struct api_cache *cache);
 /* NULL: there is none, or it is about another repository than [git] names now. */
 const Model__GitState *git_state(const struct api_cache *cache, uint64_t *mod);
+/* Returns the master that began the unfinished deploy, or NULL if there is none. state may be NULL. */
+const char *git_deploying_master(const Model__GitState *state);
 /* Whether a push deployed this service or job. state may be NULL. */
 bool git_state_has(const Model__GitState *state, const char *project, const char *name);
 /* Whether a deploy of the repository that lacks it removes it: a push leaves out what it does not change. */

@@ -9,6 +9,8 @@
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "orca-apiserver/git/git_state.h"
+#include "orca-apiserver/git/push_revisions.h"
+#include "orca-apiserver/state/records.h"
 
 #define CLUSTER "cluster.toml"
 #define HASH_BYTES 16
@@ -69,11 +71,15 @@ json_t *push_leave_out_unchanged(const Model__GitState *state, const json_t *has
         json_array_remove(list, i);
       }
   }
-  if (json_object_get(same, CLUSTER))
+  if (json_object_get(same, CLUSTER)) {
+    json_array_append_new(names, json_string(CLUSTER));
     json_object_del(deploy, "cluster");
+  }
   json_object_foreach_safe(encrypted, next, project, text) {
-    if (json_object_get(same, name_of_secrets(project, id)))
+    if (json_object_get(same, name_of_secrets(project, id))) {
+      json_array_append_new(names, json_string(id));
       json_object_del(encrypted, project);
+    }
   }
   json_decref(same);
   return names;
@@ -89,6 +95,15 @@ void push_remember(Model__GitState *state, json_t *hashes) {
     Model__Pair *pair = state->deployed[state->n_deployed++] = pb_new(&model__pair__descriptor);
     pair->key = xstrdup(name);
     pair->value = xstrdup(json_as_text(hash));
+  }
+}
+
+void push_forget_changed(Model__GitState *state, const json_t *hashes) {
+  for (size_t i = 0; i < state->n_deployed; i++) {
+    Model__Pair *part = state->deployed[i];
+    bool is_same = strcmp(json_text(hashes, PB_STR(part->key)), PB_STR(part->value)) == 0;
+    if (!is_same && !push_is_revision(part) && !names_contain(state->unchanged, state->n_unchanged, PB_STR(part->key)))
+      api_set_text(&part->value, "unknown");
   }
 }
 

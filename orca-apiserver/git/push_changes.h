@@ -9,9 +9,12 @@
 
 /* Returns an object with the hash of each part. deploy: the body of POST /deploy; encrypted: PROJECT → text, or NULL. */
 json_t *push_hashes(const json_t *deploy, const json_t *encrypted);
-/* Takes the parts that `state` (may be NULL) has with the same hash out of deploy and encrypted. Returns PROJECT/NAME of those services and jobs. */
+/* Takes the parts that `state` (may be NULL) has with the same hash out of deploy and encrypted. Returns the names of those parts. */
 json_t *push_leave_out_unchanged(const Model__GitState *state, const json_t *hashes, json_t *deploy, json_t *encrypted);
 void push_remember(Model__GitState *state, json_t *hashes);
+/* Invalidates the hashes of the parts that an unfinished deploy may have changed, so that a commit that reverts them is deployed.
+ * hashes: of that deploy's commit; NULL: unknown. */
+void push_forget_changed(Model__GitState *state, const json_t *hashes);
 /* Returns {PROJECT: TEXT} of the unchanged secrets.enc.toml files whose projects are in the deploy. The caller decrefs it. */
 json_t *push_unchanged_secrets(const json_t *deploy, const json_t *all, const json_t *changed);
 

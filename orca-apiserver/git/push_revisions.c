@@ -37,12 +37,16 @@ void push_add_revisions(const struct api_cache *cache, const Model__GitState *st
   }
 }
 
+bool push_is_revision(const Model__Pair *part) {
+  return strncmp(PB_STR(part->key), PREFIX, strlen(PREFIX)) == 0;
+}
+
 json_t *push_rolled_back(const struct api_cache *cache, const Model__GitState *state) {
   json_t *ids = allocated(json_array());
 
   for (size_t i = 0; i < state->n_deployed; i++) {
     const Model__Pair *pair = state->deployed[i];
-    if (strncmp(PB_STR(pair->key), PREFIX, strlen(PREFIX)) != 0)
+    if (!push_is_revision(pair))
       continue;
 
     const char *id = pair->key + strlen(PREFIX);

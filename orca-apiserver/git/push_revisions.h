@@ -9,6 +9,7 @@
 
 /* Adds each deployed service's revision number to `parts`, which push_remember() stores. `state` is the deploy's Git state, or NULL. */
 void push_add_revisions(const struct api_cache *cache, const Model__GitState *state, json_t *parts);
+bool push_is_revision(const Model__Pair *part);
 /* Returns a new array of "PROJECT/NAME": the services and jobs that have returned to an earlier revision. */
 json_t *push_rolled_back(const struct api_cache *cache, const Model__GitState *state);
 

@@ -26,6 +26,33 @@ int infra_post(struct infra_sync *s, const char *path, json_t *body, const char 
   return s->deploy ? 0 : -1;
 }
 
+/* Another master takes over while this one is unreachable, and may deploy a newer commit. */
+static bool was_taken_over(const struct infra_sync *s) {
+  const Model__GitState *state = git_state(s->ctx->cache, NULL);
+  return state && state->ms != s->previous_ms && strcmp(PB_STR(state->node), s->ctx->config->name) != 0;
+}
+
+/* Fetches again after the other master, which knows nothing of the requests that reached this one. */
+static void abandon(struct infra_sync *s) {
+  json_object_update(s->requested, s->consumed);
+  s->whole_asked |= s->whole;
+  s->full |= s->whole || json_object_size(s->requested);
+  s->asked = s->again = true;
+  s->stays = false;
+  infra_finish(s);
+}
+
+static void end_deploy(struct infra_sync *s, const char *result, const json_t *services, const char *text) {
+  if (was_taken_over(s))
+    abandon(s);
+  else
+    infra_store_result(s, result, services, text);
+}
+
+static bool is_refusal(int status) {
+  return status >= 400 && status < 500;
+}
+
 static void on_deployed(void *arg, int status, const json_t *answer) {
   struct infra_sync *s = arg;
   if (status == 409 && *s->rehearsed && s->rehearsals < REHEARSALS_MAX) {
@@ -34,6 +61,8 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
     infra_advance_deploy(s);
     return;
   }
+
+  s->may_have_changed |= !is_refusal(status);
 
   char why[400] = "";
   bool ok = status < 400 && json_flag(answer, "ok");
@@ -45,7 +74,7 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
       status < 400 && !json_flag(answer, "returned") && !push_has_returned_service(answer) && !(s->atomic && s->repeated && !json_flag(answer, "ok"));
   own_request_free(s->deploy);
   s->deploy = NULL;
-  infra_store_result(s, ok ? "deployed" : "failed", s->stays ? s->names : NULL, why);
+  end_deploy(s, ok ? "deployed" : "failed", s->stays ? s->names : NULL, why);
 }
 
 static void on_secrets(void *arg, int status, const json_t *answer) {
@@ -57,7 +86,13 @@ static void on_secrets(void *arg, int status, const json_t *answer) {
   if (status < 400)
     infra_advance_deploy(s);
   else
-    infra_store_result(s, "failed", NULL, why);
+    end_deploy(s, "failed", NULL, why);
+}
+
+static void on_secrets_set(void *arg, int status, const json_t *answer) {
+  struct infra_sync *s = arg;
+  s->may_have_changed |= !is_refusal(status);
+  on_secrets(s, status, answer);
 }
 
 /* A file that has become unreadable, for example after `git key --new`, does not block pushes that leave it unchanged. */
@@ -92,10 +127,9 @@ static void on_checked(void *arg, int status, const json_t *answer) {
   infra_advance_deploy(s);
 }
 
-/* During a long rehearsal, [git] may have been removed, or another master may have taken over and deployed a newer commit. */
+/* [git] may also have been removed during a long rehearsal. */
 static bool is_abandoned(const struct infra_sync *s) {
-  const Model__GitState *state = git_state(s->ctx->cache, NULL);
-  return !git_repo(s->ctx->cache) || (state && state->ms > s->started_ms && strcmp(PB_STR(state->node), s->ctx->config->name) != 0);
+  return !git_repo(s->ctx->cache) || was_taken_over(s);
 }
 
 static void replace_commit(struct infra_sync *s, json_t *answer) {
@@ -115,12 +149,12 @@ static void on_head(void *arg, json_t *answer, const struct err *err) {
   s->fetch = NULL;
 
   if (is_abandoned(s)) {
-    infra_finish(s);
+    abandon(s);
   } else if (*head && strcmp(head, s->commit) != 0) {
     replace_commit(s, answer);
   } else if (*error) {
     AUTO_FREE char *why = xasprintf(PUSH_HEAD_UNKNOWN ": %s; run `orcactl git deploy` to retry", error);
-    infra_store_result(s, "failed", NULL, why);
+    end_deploy(s, "failed", NULL, why);
   } else {
     infra_advance_deploy(s);
   }
@@ -144,12 +178,12 @@ static void on_rehearsed(void *arg, const char *parameter, int status, const cha
   push_rehearsal_free(TAKE(s->rehearsal));
 
   if (is_abandoned(s)) {
-    infra_finish(s);
+    abandon(s);
     return;
   }
   if (error) {
     s->stays = false;
-    infra_store_result(s, "failed", NULL, error);
+    end_deploy(s, "failed", NULL, error);
     return;
   }
 
@@ -173,6 +207,11 @@ static int rehearse(struct infra_sync *s, const char *overwrite, struct err *err
 }
 
 void infra_advance_deploy(struct infra_sync *s) {
+  if (was_taken_over(s)) {
+    abandon(s);
+    return;
+  }
+
   struct err err;
   const char *overwrite = s->whole ? "overwrite" : "overwrite=false";
   int rc;
@@ -188,10 +227,10 @@ void infra_advance_deploy(struct infra_sync *s) {
   } else if (json_object_size(s->untried)) {
     rc = infra_send_secrets(s, s->untried, "dry_run", on_secrets, &err);
   } else if (json_object_size(s->encrypted)) {
-    rc = infra_send_secrets(s, s->encrypted, NULL, on_secrets, &err);
+    rc = infra_send_secrets(s, s->encrypted, NULL, on_secrets_set, &err);
   } else {
     rc = infra_send_secrets(s, s->repairs, "repair", on_repaired, &err);
   }
   if (rc < 0)
-    infra_store_result(s, "failed", NULL, err.msg);
+    end_deploy(s, "failed", NULL, err.msg);
 }

@@ -84,7 +84,6 @@ void infra_prepare_deploy(struct infra_sync *s, const json_t *answer) {
     json_array_extend(all, removed);
     Model__GitState *state = infra_edit_commit(s, "deploying", all);
     api_set_text(&state->message, "");
-    api_set_text(&state->node, s->ctx->config->name);
     s->body = json_incref(body);
     s->repeated = old && strcmp(PB_STR(old->result), "deploying") == 0;
     s->atomic = is_atomic(s->ctx->cache, body);
@@ -100,7 +99,7 @@ void infra_prepare_deploy(struct infra_sync *s, const json_t *answer) {
     s->consumed = allocated(json_copy(s->included));
     json_object_clear(s->included);
     bool whole = s->whole || has_new_sync(s->ctx->cache, body);
-    json_t *unchanged = push_leave_out_unchanged(whole ? NULL : old, compared, body, s->encrypted);
+    json_t *unchanged = push_leave_out_unchanged(whole ? NULL : state, compared, body, s->encrypted);
     json_decref(s->repairs);
     s->repairs = push_unchanged_secrets(body, all_files, s->encrypted);
     infra_set_names(&state->unchanged, &state->n_unchanged, unchanged);
@@ -111,6 +110,7 @@ void infra_prepare_deploy(struct infra_sync *s, const json_t *answer) {
     s->rehearsed[0] = 0;
     s->rehearsals = 0;
     s->started_ms = state->ms;
+    s->previous_ms = old ? old->ms : 0;
     bool forced = json_is_true(json_object_get(answer, "forced"));
     snprintf(text, sizeof text, "the branch was force-pushed and no longer contains commit %.*s", INFRA_SHORT_COMMIT, old ? PB_STR(old->commit) : "");
     const char *differs = json_text_or_null(answer, "differs");

@@ -39,6 +39,11 @@ void infra_set_names(char ***list, size_t *count, const json_t *names) {
 
 Model__GitState *infra_edit_commit(struct infra_sync *s, const char *result, const json_t *services) {
   Model__GitState *state = infra_edit(s);
+  bool was_interrupted = state->ms != s->started_ms;
+  if (git_deploying_master(state) && (was_interrupted || s->may_have_changed))
+    push_forget_changed(state, was_interrupted ? NULL : s->hashes);
+
+  api_set_text(&state->node, s->ctx->config->name);
   api_set_text(&state->commit, s->commit);
   api_set_text(&state->subject, s->subject);
   api_set_text(&state->result, result);

@@ -8,12 +8,14 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/node_faults.h"
 #include "orca-apiserver/controllers/git/infra_task.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/git/push_rehearsal.h"
 #include "orca-apiserver/rest/own_request.h"
+#include "orca-apiserver/state/records.h"
 
 #define SOON (50 * NS_PER_MS)
 #define STORE_AGAIN NS_PER_SEC
@@ -26,7 +28,8 @@ void infra_finish(struct infra_sync *s) {
   json_decref(s->body);
   json_decref(s->names);
   s->body = s->names = NULL;
-  s->busy = false;
+  s->started_ms = 0;
+  s->busy = s->may_have_changed = false;
   if (s->again)
     controller_run_in(&s->controller, SOON);
   else if (repo)
@@ -43,13 +46,24 @@ static void on_stored(void *arg, bool succeeded, const struct err *err) {
     infra_finish(s);
 }
 
-/* Whether another master deploys now, or is the one that looks at the branch: the scheduler's. */
-static bool is_of_another(const struct infra_sync *s) {
-  const struct api_cache *cache = s->ctx->cache;
+static bool needs_takeover(const struct api_cache *cache, int64_t now_ms) {
   const Model__GitState *state = git_state(cache, NULL);
-  bool deploying = state && strcmp(PB_STR(state->result), "deploying") == 0 && strcmp(PB_STR(state->node), s->ctx->config->name) != 0 &&
-                   controller_now_ms(s->ctx) - state->ms < DEPLOY_MAX_MS;
-  return deploying || (!s->asked && !controller_leads(s->ctx));
+  const char *owner = git_deploying_master(state);
+  return owner && (now_ms - state->ms >= DEPLOY_MAX_MS || node_machine_is_lost(api_cache_node_status(cache, owner)));
+}
+
+/* Returns whether another master has to fetch. */
+static bool is_of_another(const struct infra_sync *s) {
+  /* Only the leader takes over, or two masters could displace each other forever. */
+  if (needs_takeover(s->ctx->cache, controller_now_ms(s->ctx)))
+    return !controller_leads(s->ctx);
+
+  /* A restarted master repeats its own deploy even if it does not lead, since the others wait for it. */
+  const char *owner = git_deploying_master(git_state(s->ctx->cache, NULL));
+  if (owner)
+    return strcmp(owner, s->ctx->config->name) != 0;
+
+  return !s->asked && !controller_leads(s->ctx);
 }
 
 static void on_timer(void *arg) {
@@ -135,12 +149,15 @@ static void follow_settings(void *arg) {
 }
 
 static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
-  const struct infra_sync *s = arg;
+  struct infra_sync *s = arg;
   (void)key;
   (void)old;
   (void)now;
   if (kind == API_CLUSTER && s->ctx->store->is_connected(s->ctx->host)) /* otherwise they are followed at the connection */
     follow_settings(arg);
+
+  if (kind == API_NODE_STATUS && !s->busy && needs_takeover(s->ctx->cache, controller_now_ms(s->ctx)))
+    controller_run_within(&s->controller, LOOK_AGAIN);
 }
 
 void infra_sync_drift(const struct controller_set *set, infra_drift_fn *done, void *arg) {

@@ -17,7 +17,8 @@ struct infra_sync {
   struct push_rehearsal *rehearsal;
   char rehearsed[80];    /* its parameter for the deploy; "": it has not passed */
   unsigned rehearsals;   /* of the current commit */
-  int64_t started_ms;    /* when its deploy began */
+  int64_t started_ms;    /* when its deploy began; 0: none is running */
+  int64_t previous_ms;   /* of the record that it replaced, which the cache may still have */
   infra_drift_fn *drift; /* waits for an answer; NULL: the current fetch is for a deploy */
   void *drift_arg;
   json_t *body, *names; /* of the deploy that is being started */
@@ -32,15 +33,16 @@ struct infra_sync {
   bool checked;         /* a dry run has shown that the deploy is accepted */
   char secrets_of[65];  /* the project whose file is being sent */
   char commit[80], subject[200], confirmed[80];
-  char *hosts;          /* the git host's SSH keys, of the last fetch */
-  uint8_t settings[32]; /* hash of [git] when it was used last */
-  bool asked;           /* by a push or a user: else only one master looks at the branch */
-  bool whole_asked;     /* by `git deploy`: the next deploy also takes back what was changed by hand */
-  bool whole;           /* the current one does */
-  bool only_hashes;     /* the current fetch is for the hashes of the deployed commit, which an earlier release has not stored */
-  bool atomic;          /* the current deploy returns when it fails */
-  bool repeated;        /* it had been interrupted */
-  bool stays;           /* its changes are in the cluster */
+  char *hosts;           /* the git host's SSH keys, of the last fetch */
+  uint8_t settings[32];  /* hash of [git] when it was used last */
+  bool asked;            /* by a push or a user: else only one master looks at the branch */
+  bool whole_asked;      /* by `git deploy`: the next deploy also takes back what was changed by hand */
+  bool whole;            /* the current one does */
+  bool only_hashes;      /* the current fetch is for the hashes of the deployed commit, which an earlier release has not stored */
+  bool atomic;           /* the current deploy returns when it fails */
+  bool repeated;         /* it had been interrupted */
+  bool stays;            /* its changes are in the cluster */
+  bool may_have_changed; /* it may have changed the cluster, even if it failed */
   bool busy, again, full, forget_host;
 };
 

@@ -391,7 +391,25 @@ int deploy_transaction_rehearse(struct api_write *w, struct storec_txn *txn, str
   return deploy_rehearsal_put(d, &plan, txn, err);
 }
 
+/* A push omits its unchanged services, and only its own record keeps them from being pruned. */
+static int guard_push(const struct api_request *r, struct storec_txn *txn, struct err *err) {
+  uint64_t mod;
+  const Model__GitState *state = r->by_git ? git_state(&r->api->cache, &mod) : NULL;
+  if (!state)
+    return 0;
+
+  const char *owner = git_deploying_master(state);
+  if (!owner || strcmp(owner, r->api->config->name) != 0)
+    return err_set(err, ERR_CONFLICT, "another master has taken over the deploy: run `orcactl git deploy` to retry");
+
+  storec_if_mod_revision(txn, KEY_GIT, mod);
+  return 0;
+}
+
 int deploy_transaction_build(struct api_write *w, struct storec_txn *txn, struct err *err) {
+  if (guard_push(w->request, txn, err) < 0)
+    return -1;
+
   struct deploy_request *d = w->ctx;
   struct api_plan plan;
   d->only_new &= !(w->more && *d->id);

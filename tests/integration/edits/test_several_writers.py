@@ -374,6 +374,7 @@ def test_a_push_repairs_the_secrets_that_a_stale_checkout_has_reverted(cluster, 
         assert "STALE" not in cluster.ctl("drift").stdout
 
         cluster.ctl("git", "key", "--new")
+        assert cluster.ctl("git", "deploy", check=False).returncode == 1
         repo.push(idle(A="2"))
         assert "secrets.enc.toml  not compared" in cluster.ctl("drift").stdout
 
