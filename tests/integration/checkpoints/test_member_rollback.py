@@ -267,3 +267,26 @@ def test_a_rollback_continues_without_a_lost_replica(members):
     m.expect("a c")
     assert not (copy / VOLUME / "only-copy").exists()
     assert m.restored_rows(after_the_last_write) == "a b"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_a_former_primary_that_cannot_rewind_copies_the_database(members):
+    m = members
+    m.start([m.empty() for _ in range(3)])
+    m.wait(m.names[0], lambda status: status["archive"]["backups"], "the first backup exists")
+    m.sql("create table rows (name text)")
+    m.insert("a")
+
+    former = m.primary()
+    m.names.remove(former)
+    docker("kill", former)
+    m.wait(m.names[0], lambda status: len(status["archive"]["backups"]) > 1, "the new primary has applied its settings and made a backup")
+    m.sql("revoke execute on function pg_read_binary_file(text) from rewinder")
+    m.insert("b")
+
+    docker("start", former)
+    m.names.append(former)
+    m.wait_until_well()
+    m.expect("a b")
+    assert "Failed to rewind from healthy primary" in docker("logs", former)

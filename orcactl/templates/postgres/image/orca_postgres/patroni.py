@@ -55,6 +55,7 @@ def start(settings: Settings, archive_parameters: dict[str, str], restore_comman
         "postgresql": {
             "listen": "*:5432", "connect_address": f"{settings.name}:5432", "data_dir": str(DATA), "pgpass": str(RUN / "pgpass"),
             "authentication": users, "use_unix_socket": True, "use_unix_socket_repl": True, "basebackup": {"checkpoint": "fast"},
+            "remove_data_directory_on_rewind_failure": True,  # Patroni never retries a rewind; it copies the healthy primary instead
             "recovery_conf": {"restore_command": restore_command} if restore_command else {},
             "pg_hba": ["local all all trust", "local replication all trust", "host replication replicator all scram-sha-256",
                        "host all all all scram-sha-256"],
