@@ -466,6 +466,15 @@ static void choose_images(struct sync *s, Model__RepositoryLink *link, struct st
   s->build_service[0] = 0;
   s->build_number = 0;
 
+  const Model__Checkpoint *undo = sync_later_rollback(s->ctx->cache, s->link, json_text(s->answer, "commit"));
+  if (undo) {
+    end_with(s, MODEL__REPOSITORY_STATE__REPOSITORY_FAILED,
+             "the interrupted deploy was not repeated, because the data has since been rolled back to checkpoint %s: push a fix, or run `orcactl "
+             "repo sync -p %s` to deploy this commit",
+             undo->restored, link->project);
+    return;
+  }
+
   for (;;) {
     const Model__ServiceSpec *spec;
     AUTO_PB Model__Build *inputs = pb_new(&model__build__descriptor);

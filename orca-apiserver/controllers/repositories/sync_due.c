@@ -1,7 +1,10 @@
 #include "orca-apiserver/controllers/repositories/sync_due.h"
 
+#include <string.h>
+
 #include "common/bus/pb.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/state/checkpoints/checkpoint_records.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 #include "common/alloc.h"
 #include "common/cleanup.h"
@@ -31,6 +34,23 @@ enum sync_due sync_due(const struct api_cache *cache, const Model__RepositoryLin
   if (repository_awaits_recovery(cache, link))
     return SYNC_NOT_DUE;
   return is_unfinished || link->forced > status->handled ? SYNC_FORCED : SYNC_IF_NEW;
+}
+
+const Model__Checkpoint *sync_later_rollback(const struct api_cache *cache, const Model__RepositoryLink *link, const char *commit) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  if (!was_interrupted(status) || strcmp(PB_STR(status->commit), commit) != 0)
+    return NULL;
+
+  struct api_records all = api_records_of_project(cache, API_CHECKPOINTS, link->project);
+  for (const Model__Checkpoint *undo; (undo = api_next(&all));) {
+    if (checkpoint_kind(undo) != CHECKPOINT_UNDO || undo->created_ms < status->updated_ms)
+      continue;
+
+    for (size_t i = 0; i < undo->n_members; i++)
+      if (repository_owns(link, undo->members[i]->name))
+        return undo;
+  }
+  return NULL;
 }
 
 bool sync_build_lost_node(const Model__Build *build, bool is_retry) {

@@ -16,6 +16,9 @@ enum sync_due {
 /* For a link without a running sync. idle_ms: the time since this master's last one. */
 enum sync_due sync_due(const struct api_cache *cache, const Model__RepositoryLink *link, int64_t idle_ms);
 
+/* Returns the undo checkpoint of a data rollback that is newer than the link's interrupted deploy of this commit, or NULL. */
+const Model__Checkpoint *sync_later_rollback(const struct api_cache *cache, const Model__RepositoryLink *link, const char *commit);
+
 /* Returns whether a build has failed because of its node, so that the same commit may succeed. is_retry: the node may not have returned yet. */
 bool sync_build_lost_node(const Model__Build *build, bool is_retry);
 

@@ -68,6 +68,38 @@ static void only_a_user_or_unfinished_work_deploys_a_known_commit(void **state) 
   assert_int_equal(sync_due(cache, &link, INT64_MAX), SYNC_IF_NEW);
 }
 
+static void an_interrupted_deploy_yields_to_a_later_data_rollback(void **state) {
+  struct world *w = *state;
+  Model__CheckpointMember member = MODEL__CHECKPOINT_MEMBER__INIT, *members[] = {&member};
+  Model__Checkpoint undo = MODEL__CHECKPOINT__INIT;
+  member.name = TEXT("web");
+  undo.project = TEXT("shop");
+  undo.id = TEXT("b");
+  undo.restored = TEXT("a");
+  undo.members = members;
+  undo.n_members = 1;
+  PB_SET(&undo, created_ms, T0);
+  put(w, KEY_CHECKPOINTS "shop/b", &undo.base);
+
+  Model__RepositoryStatus status = MODEL__REPOSITORY_STATUS__INIT;
+  const Model__RepositoryLink link = link_with(&status);
+  status.state = MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING;
+  status.commit = TEXT("c1");
+  assert_null(sync_later_rollback(&w->api.cache, &link, "c1"));
+
+  status.services = &member.name;
+  status.n_services = 1;
+  assert_non_null(sync_later_rollback(&w->api.cache, &link, "c1"));
+  assert_null(sync_later_rollback(&w->api.cache, &link, "c2"));
+
+  status.state = MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
+  assert_null(sync_later_rollback(&w->api.cache, &link, "c1"));
+
+  status.state = MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING;
+  status.updated_ms = T0 + 1;
+  assert_null(sync_later_rollback(&w->api.cache, &link, "c1"));
+}
+
 static void a_commit_waits_for_its_secrets(void **state) {
   struct world *w = *state;
   Model__RepositoryStatus status = MODEL__REPOSITORY_STATUS__INIT;
@@ -398,6 +430,7 @@ static void a_restored_cluster_deploys_only_on_request_until_it_has_its_data(voi
 int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(only_a_user_or_unfinished_work_deploys_a_known_commit),
+      TEST(an_interrupted_deploy_yields_to_a_later_data_rollback),
       TEST(a_commit_waits_for_its_secrets),
       TEST(the_helper_cannot_name_another_project_or_the_cluster),
       TEST(replacing_another_service_needs_a_confirmation),
