@@ -17,6 +17,7 @@
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/operations/drills.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/backup_view.h"
 #include "orca-apiserver/views/build_health.h"
@@ -209,6 +210,18 @@ static const char *role_problem(struct api_view *v, bool checks_fail) {
   return v->role_problem;
 }
 
+/* The scheduler does not know about previews, so its message advises a restore. */
+static bool has_lost_preview_volume(const struct api_view *v) {
+  if (!v->spec || !api_record(v->cache, API_PREVIEWS, v->service->project, NULL))
+    return false;
+
+  struct api_records all = volumes_of_project(v->cache, v->service->project);
+  for (const Model__VolumeRecord *volume; (volume = api_next(&all));)
+    if (volume->state == MODEL__VOLUME_STATE__VOLUME_LOST && !volume->renamed_to && spec_uses_volume(v->spec, volume->name))
+      return true;
+  return false;
+}
+
 void api_view(const struct api_cache *cache, const struct api_stats *stats, const Model__Service *service, struct api_view *v) {
   const char *project = PB_STR(service->project), *name = PB_STR(service->name);
   *v = (struct api_view){
@@ -310,6 +323,8 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
   if (!*error && service->leaving)
     error = "removed by a deploy: it keeps running until the deploy no longer needs it";
   v->last_error = current && has_given_up(v->rollout) && *PB_STR(v->rollout->reason) ? v->rollout->reason : error;
+  if (*v->last_error && has_lost_preview_volume(v))
+    v->last_error = "its volume is lost, and previews have no backups: remove the preview with `orcactl preview rm`, and create it again";
   if (v->spec && v->replicas && spec_awaits_build(v->spec)) {
     v->build_failed = api_build_is_stuck(cache, v->spec);
     api_build_explain(cache, project, api_builder_name(v->spec), v->build);

@@ -357,6 +357,11 @@ static void print_recovery_options(const struct api_cache *cache, const Model__V
 }
 
 static void way_back(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, int64_t now_ms, struct buf *text) {
+  if (backup_is_of_preview(cache, record->project)) {
+    buf_printf(text, " Previews have no backups: run `orcactl preview rm %s`, and create the preview again.", record->project);
+    return;
+  }
+
   bool has_backup = volume_last_backup(cache, record) || last_partial_backup(cache, record);
   print_recovery_options(cache, record, id, now_ms, text);
 
@@ -436,9 +441,14 @@ static bool is_being_recovered(const struct api_cache *cache, const Model__Volum
   return node_is_gone(cache, volume_home(record)) && recovery_restores_volume(cache, record);
 }
 
+static bool is_abandoned_by_preview(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const Model__Preview *preview = api_record(cache, API_PREVIEWS, record->project, NULL);
+  return preview && preview->state == MODEL__PREVIEW_STATE__PREVIEW_REMOVING && node_is_gone(cache, volume_home(record));
+}
+
 /* What a per-node service keeps for its node ends with that node. A host path counts while a service has it. */
 static bool is_missed(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  if (is_being_recovered(cache, record))
+  if (is_being_recovered(cache, record) || is_abandoned_by_preview(cache, record))
     return false;
   if (record->slot && !record->member && !record->n_services)
     return false;

@@ -177,6 +177,15 @@ static bool has_any(const struct api_cache *cache, enum api_kind kind, const cha
   return count;
 }
 
+/* Only its node deletes an instance's status, so that of a removed node stays. */
+static bool has_containers(const struct api_cache *cache, const char *project) {
+  struct api_records all = api_records_of_project(cache, API_INSTANCE_STATUS, project);
+  for (const Model__InstanceStatus *status; (status = api_next(&all));)
+    if (api_cache_node(cache, PB_STR(status->node), NULL))
+      return true;
+  return has_any(cache, API_INSTANCES, project);
+}
+
 static void on_removed(void *arg, int status, const json_t *answer) {
   struct previews *p = arg;
   if (status >= 400)
@@ -213,7 +222,7 @@ static bool has_volumes(const struct api_cache *cache, const char *project, bool
 }
 
 static void forget(struct previews *p, const Model__Preview *preview) {
-  static const char *const prefixes[] = {KEY_SECRETS, KEY_BUILDS, KEY_IMAGES, KEY_REMOVED};
+  static const char *const prefixes[] = {KEY_SECRETS, KEY_BUILDS, KEY_IMAGES, KEY_REMOVED, KEY_INSTANCE_STATUS};
   struct storec_txn *txn = storec_txn_new();
   char key[KEY_MAX];
   for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
@@ -251,11 +260,13 @@ static bool remove_step(struct previews *p, const Model__Preview *preview) {
       log_warn("failed to remove a preview's services", "preview", p->name, "error", err.msg);
     return p->request != NULL;
   }
-  if (has_any(cache, API_INSTANCES, preview->name) || has_any(cache, API_INSTANCE_STATUS, preview->name))
+  if (has_containers(cache, preview->name))
     return false; /* their containers are being stopped */
   if (remove_volumes(p, preview->name))
     return true;
-  if (has_volumes(cache, preview->name, controller_now_ms(p->ctx) - PB_GET(preview, ended_ms, 0) < GIVE_UP_MS))
+
+  bool awaits_node = controller_now_ms(p->ctx) - PB_GET(preview, ended_ms, 0) < GIVE_UP_MS && preview_remains_of_project(cache, preview->name).exist;
+  if (has_volumes(cache, preview->name, awaits_node))
     return false; /* their node is away */
   if (preview_remains_of_masking(cache, data_operation(p, preview)).exist)
     return false;

@@ -97,6 +97,31 @@ static void an_earlier_preview_that_was_deployed_into_becomes_a_project(void **s
   assert_non_null(api_cache_service(cache, "staging", "web", NULL));
 }
 
+static void the_removal_of_a_preview_does_not_wait_for_a_removed_node(void **state) {
+  struct world *w = *state;
+  const struct api_cache *cache = &w->api.cache;
+  Model__Leader leader = MODEL__LEADER__INIT;
+  Model__Node node = MODEL__NODE__INIT;
+  leader.node = w->config.name;
+  node.name = TEXT("n2");
+  put(w, KEY_SCHEDULER_LEADER, &leader.base);
+  put(w, KEY_NODES "n2", &node.base);
+  put_status(w, "try", "web", 1, "n2", MODEL__PHASE__PHASE_RUNNING, true);
+
+  put_preview(w, "try", false);
+  Model__Preview preview = *(const Model__Preview *)api_record(cache, API_PREVIEWS, "try", NULL);
+  PB_SET(&preview, state, MODEL__PREVIEW_STATE__PREVIEW_REMOVING);
+  put(w, KEY_PREVIEWS "try", &preview.base);
+  controller_run_within(start_controller(w, &previews_controller), 0);
+  run_for(w, 200);
+  assert_non_null(api_record(cache, API_PREVIEWS, "try", NULL));
+
+  api_cache_del(&w->api.cache, KEY_NODES "n2");
+  for (unsigned waited = 0; waited < 500 && api_record(cache, API_PREVIEWS, "try", NULL); waited++)
+    run_for(w, 10);
+  assert_null(api_record(cache, API_PREVIEWS, "try", NULL));
+}
+
 static void trim(struct world *w, int64_t now_ms, size_t more_bytes) {
   struct secrets_room room = secrets_room_used(&w->api.cache);
   struct storec_txn *txn = storec_txn_new();
@@ -149,6 +174,7 @@ static void a_node_gets_only_its_settings(void **state) {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
 int main(void) {
   const struct CMUnitTest tests[] = {TEST(an_earlier_project_keeps_what_it_uses), TEST(an_earlier_preview_that_was_deployed_into_becomes_a_project),
+                                     TEST(the_removal_of_a_preview_does_not_wait_for_a_removed_node),
                                      TEST(former_values_stay_while_something_may_hold_them), TEST(a_node_gets_only_its_settings)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
