@@ -11,6 +11,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/access/operation_access.h"
+#include "orca-apiserver/checkpoints/backup_mismatch.h"
 #include "orca-apiserver/checkpoints/rollback_archive.h"
 #include "orca-apiserver/checkpoints/rollback_switch.h"
 #include "orca-apiserver/checkpoints/unfinished_revisions.h"
@@ -282,6 +283,14 @@ static char *describe_failure(const struct operation_round *round, const char *f
   return xasprintf("code and data were switched, but the services are not ready: %s%s%s", failure, advice ? "; " : "", PB_STR(advice));
 }
 
+/* An automatic backup would hold the volumes, and so block an immediate undo. */
+static void advise_backups(const struct operation_round *round, struct buf *notes) {
+  const Model__Checkpoint *undo = checkpoint_get(round->cache, operation_project(round->operation), round->operation->data_rollback->undo);
+  AUTO_FREE char *commands = backup_mismatch_commands(round->cache, undo);
+  if (commands)
+    buf_printf(notes, "the latest backups predate this rollback, so check the data and run %s; ", commands);
+}
+
 static void await_start(const struct operation_round *round) {
   Model__Operation *operation = round->operation;
   const Model__Deploy *deploy = api_record(round->cache, API_DEPLOYS, PB_STR(operation->data_rollback->deploy), NULL);
@@ -297,6 +306,9 @@ static void await_start(const struct operation_round *round) {
 
   AUTO_BUF struct buf notes = BUF_INIT(NOTES_MAX);
   AUTO_FREE char *error = failure ? describe_failure(round, failure) : NULL;
+  if (!error)
+    advise_backups(round, &notes);
+
   operation_set_step(current_step(round), error ? OPERATION(FAILED) : OPERATION(SUCCEEDED), "%s" UNDO_ADVICE, list_unfinished(round, &notes),
                      operation->subject, operation->data_rollback->undo);
   operation_end(operation, error ? OPERATION(FAILED) : OPERATION(SUCCEEDED), error, round->now_ms);

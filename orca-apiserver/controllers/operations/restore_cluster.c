@@ -9,6 +9,7 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "orca-apiserver/checkpoints/backup_mismatch.h"
 #include "orca-apiserver/controllers/operations/restore_steps.h"
 #include "orca-apiserver/state/backups/backup_records.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
@@ -170,6 +171,24 @@ static void check_services_with_data(const struct operation_round *round) {
   }
 }
 
+/* The plan's warning may be outdated: a retry can choose another backup, and a node can return with its volumes. */
+static void report_mismatch(const struct operation_round *round, const Model__OperationStep *step) {
+  if (!is_kind(step, RECOVERY_STEP_VOLUMES) || step->state != OPERATION(SUCCEEDED))
+    return;
+
+  const Model__Backup *backup = backup_by_id(round->cache, step->subject, NULL);
+  const Model__BackupUse *use = backup ? backup->restore : NULL;
+  if (!use || !use->attempts || use->requested_ms < round->operation->created_ms || *PB_STR(use->error))
+    return;
+
+  AUTO_FREE char *mismatch = backup_mismatch(round->cache, round->keyring, backup);
+  if (!mismatch)
+    return;
+
+  remove_service_steps(round->operation); /* they must come last */
+  operation_set_step(operation_add_step(round->operation, RECOVERY_STEP_MISMATCH, step->subject), OPERATION(SUCCEEDED), "restored, but %s", mismatch);
+}
+
 static void advance_data(const struct operation_round *round) {
   Model__Operation *operation = round->operation;
 
@@ -181,6 +200,7 @@ static void advance_data(const struct operation_round *round) {
       restore_database_advance(round, step);
     else
       restore_volumes_advance(round, step);
+    report_mismatch(round, step);
   }
 
   if (only_waits_for_servers(operation)) {

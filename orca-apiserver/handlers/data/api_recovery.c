@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/json.h"
+#include "orca-apiserver/checkpoints/backup_mismatch.h"
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/routes.h"
@@ -61,7 +62,20 @@ static const char *waits_for(const struct api *api) {
   return scan && scan->held_ms == state->held_ms && scan->ended_ms ? "" : "the backup target scan";
 }
 
-static void volume_json(const struct api_cache *cache, const char *id, const struct recovery_volume *v, struct api_json *json) {
+static char *restore_warning(const struct api *api, const struct recovery_volume *v) {
+  AUTO_FREE char *warning = verification_warning(&api->cache, v->backup);
+  if (v->action != RECOVERY_RESTORE)
+    return TAKE(warning);
+
+  if (!*warning && v->record && backup_predates_volume(&api->cache, v->backup, v->record))
+    api_set_text(&warning, "the volume was deleted and created again after this backup");
+
+  AUTO_FREE char *mismatch = backup_mismatch(&api->cache, &api->keyring, v->backup);
+  return xasprintf("%s%s%s", warning, *warning && mismatch ? "; " : "", PB_STR(mismatch));
+}
+
+static void volume_json(const struct api *api, const char *id, const struct recovery_volume *v, struct api_json *json) {
+  const struct api_cache *cache = &api->cache;
   char backup[BACKUP_ID_MAX] = "";
   if (v->backup)
     backup_id(v->backup, backup);
@@ -72,9 +86,8 @@ static void volume_json(const struct api_cache *cache, const char *id, const str
   api_json_str(json, "backup", backup);
   api_json_time(json, "from", v->backup ? v->backup->ended_ms : 0);
   api_json_str(json, "incomplete", v->backup ? backup_gap_reason(v->backup) : "");
-  AUTO_FREE char *warning = verification_warning(cache, v->backup);
-  bool recreated = v->action == RECOVERY_RESTORE && v->record && backup_predates_volume(cache, v->backup, v->record);
-  api_json_str(json, "restore_warning", recreated && !*warning ? "the volume was deleted and created again after this backup" : warning);
+  AUTO_FREE char *warning = restore_warning(api, v);
+  api_json_str(json, "restore_warning", warning);
   if (v->database) {
     assert(v->record);
     char archive[ARCHIVE_NAME_MAX];
@@ -206,7 +219,7 @@ static void reply(struct api_request *r, const struct api_smap *released) {
   api_json_strings(&json, "problems", final ? scan->problems : NULL, final ? scan->n_problems : 0);
   api_json_array(&json, "volumes");
   for (size_t i = 0; i < plan.volumes.count; i++)
-    volume_json(cache, plan.volumes.list[i].key, plan.volumes.list[i].value, &json);
+    volume_json(r->api, plan.volumes.list[i].key, plan.volumes.list[i].value, &json);
   api_json_array_end(&json);
   api_json_array(&json, "restores");
   for (size_t i = 0; i < (released ? released : &ids)->count; i++)

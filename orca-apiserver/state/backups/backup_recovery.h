@@ -52,6 +52,7 @@ void recovery_release(struct volume_edit *edit, const struct recovery_plan *plan
 #define RECOVERY_STEP_DATABASE "database" /* subject: PROJECT/NAME */
 #define RECOVERY_STEP_SERVICE "service"   /* likewise */
 #define RECOVERY_STEP_ROLLBACK "rollback" /* likewise; reports a service or job that a data rollback leaves stopped */
+#define RECOVERY_STEP_MISMATCH "mismatch" /* subject: the ID of a restored backup that may not match the deployed revisions */
 
 /* Returns the newest recovery if it is running or has failed, else NULL. */
 const Model__Operation *recovery_unfinished(const struct api_cache *cache);

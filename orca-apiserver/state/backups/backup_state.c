@@ -413,9 +413,8 @@ int64_t backup_overdue_ms(const struct api_cache *cache, const char *project, co
   return next * 1000;
 }
 
-/* Returns the time of the first deploy, new volume, secret or user change after since_ms, or INT64_MAX. Temporary projects and one-off tasks do not
- * count.
- */
+/* Returns the time of the first deploy, data rollback, new volume, secret or user change after since_ms, or INT64_MAX. Temporary projects and
+ * one-off tasks do not count. */
 static int64_t first_change_after(const struct api_cache *cache, int64_t since_ms) {
   const Model__Wanted *users = api_record_at(cache, API_USERS_CHANGED, KEY_USERS_CHANGED, NULL);
   int64_t first = users && users->changed_ms > since_ms ? users->changed_ms : INT64_MAX;
@@ -428,6 +427,11 @@ static int64_t first_change_after(const struct api_cache *cache, int64_t since_m
     if (!job || !job->task)
       first = revision->created_ms;
   }
+
+  struct api_records checkpoints = api_records(cache, API_CHECKPOINTS);
+  for (const Model__Checkpoint *undo; (undo = api_next(&checkpoints));)
+    if (undo->restored && undo->created_ms > since_ms && undo->created_ms < first)
+      first = undo->created_ms;
 
   struct api_records volumes = api_records(cache, API_VOLUMES);
   for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)

@@ -248,12 +248,28 @@ static int64_t blocked_timeout_ms(const json_t *operation) {
   return starting ? STARTING_MS : BLOCKED_MS;
 }
 
+/* Returns whether the operation has steps of this kind. */
+static bool print_warnings(const json_t *operation, const char *kind) {
+  bool found = false;
+  fflush(stdout);
+
+  json_each(step, json_object_get(operation, "steps")) {
+    if (strcmp(json_text(step, "kind"), kind) != 0)
+      continue;
+
+    view_say(stderr, "warning: %s %s", json_text(step, "subject"), json_text(step, "detail"));
+    found = true;
+  }
+  return found;
+}
+
 /* Scripts add the other servers after this command, so waiting for them is not a failure. */
 static int report_blocked(struct ctl *ctl, const json_t *operation) {
   if (ctl->output == CTL_JSON)
     ctl_print_json(ctl, operation);
 
   int rc = CTL_OK;
+  print_warnings(operation, "mismatch");
   view_say(stderr, "The recovery is NOT finished. These steps remain:");
   json_each(step, json_object_get(operation, "steps")) {
     const char *state = json_text(step, "state");
@@ -276,16 +292,10 @@ static int report_success(struct ctl *ctl, const char *id) {
   if (operation_get(ctl, id, &operation, &err) < 0)
     return ctl_fail(ctl, &err);
 
-  bool has_stopped = false;
-  json_each(step, json_object_get(operation, "steps")) {
-    if (strcmp(json_text(step, "kind"), "rollback") != 0)
-      continue;
-
-    view_say(stderr, "warning: %s %s", json_text(step, "subject"), json_text(step, "detail"));
-    has_stopped = true;
-  }
-
-  ctl_say(ctl, "The cluster is running, and all %s are ready.\n", has_stopped ? "other services" : "services");
+  bool has_stopped = print_warnings(operation, "rollback");
+  bool has_mismatch = print_warnings(operation, "mismatch");
+  ctl_say(ctl, "The cluster is running, and all %s are ready%s.\n", has_stopped ? "other services" : "services",
+          has_mismatch ? ", but some data may not match the deployed code: see the warnings" : "");
   return CTL_OK;
 }
 

@@ -168,6 +168,59 @@ def test_after_the_loss_of_all_machines_the_last_scheduled_backups_are_restored(
     assert read(c) == "after-the-recovery"
 
 
+@pytest.mark.long
+def test_a_recovery_reports_backups_of_other_revisions(cluster):
+    c = cluster
+
+    def release(version):
+        more = f'deploy = {{ checkpoint = true, min_ready = "0s" }}\nrelease.command = ["sh", "-c", "echo {version} >>/data/words"]'
+        deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more=more))
+
+    release("v1")
+    c.ctl("backup", "create", "shop/db", timeout=120)
+    release("v2")
+    release("v3")
+    c.ctl("backup", "create", "shop/db", timeout=120)
+    assert "`orcactl backup create shop/db`" in c.ctl("rollback", "shop/db", "--with-data", "--yes", timeout=200).stdout
+
+    key = c.ctl("backup", "key", timeout=120).stdout.split()[0]
+    lose_master(c)
+    return_held(c, key)
+    done = c.ctl("backup", "restore", "--all", "--yes", timeout=200)
+    assert "Warning: shop/data will be restored from shop.db.2, but it contains data" in done.stdout and "may not match" in done.stdout, done.stdout
+    assert read(c).split() == ["v1", "v2", "v3"]
+
+    assert "`orcactl backup restore shop.db.1`" in done.stderr and "`orcactl redeploy shop/db`" in done.stderr, done.stderr
+    c.ctl("backup", "restore", "shop.db.1", "--yes", timeout=120)
+    c.ctl("redeploy", "shop/db", "--wait", timeout=120)
+    assert read(c).split() == ["v1", "v2"]
+
+
+@pytest.mark.long
+def test_a_preview_on_lost_nodes_can_be_recreated(cluster):
+    c = cluster
+    n2 = c.join("n2")
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE, more=on("n1")) + service(IMAGE, "web", ["files"], on("n2")))
+    c.ctl("preview", "create", "try", "--from", "shop", timeout=120)
+    for name in ("db", "web"):
+        c.ctl("backup", "create", f"shop/{name}", timeout=120)
+
+    key = c.ctl("backup", "key", timeout=120).stdout.split()[0]
+    n2.cut_power()
+    lose_master(c)
+    c.remove_docker()
+    return_held(c, key)
+    c.ctl("backup", "restore", "--all", "--yes", timeout=200)
+    status = c.ctl("status", check=False).stdout
+    assert "`orcactl preview rm try`" in status and "backup restore ID" not in status, status
+
+    assert c.api("DELETE", "/api/v1/environments/try").status == 200
+    c.ctl("node", "rm", "n2", "--yes")
+    c.ctl("rm", "shop/web", "--purge", "--yes")
+    wait_for(lambda: c.ctl("preview", "create", "try", "--from", "shop", check=False, timeout=120).returncode == 0, 60, every=1)
+    assert c.running("try/db")
+
+
 def operation(c):
     return json.loads(c.ctl("operations", "list", "-o", "json").stdout)["operations"][0]
 

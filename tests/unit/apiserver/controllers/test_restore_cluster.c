@@ -291,17 +291,30 @@ static void test_a_new_user_makes_a_backup_of_the_state_due(void **state) {
   world_free(w);
 }
 
+static void test_a_data_rollback_makes_a_backup_of_the_state_due(void **state) {
+  (void)state;
+  struct world *w = backup_world();
+  const int64_t saved = MIDNIGHT + DAY + 3 * HOUR;
+  Model__Backup *backup = new_backup(1, saved, "aaaaaaaa");
+  api_set_text(&backup->project, BACKUP_CLUSTER_PROJECT);
+  api_set_text(&backup->service, BACKUP_CLUSTER_NAME);
+  put_backup(w, backup);
+
+  Model__Checkpoint undo = MODEL__CHECKPOINT__INIT;
+  undo.restored = TEXT("a");
+  PB_SET(&undo, created_ms, saved + HOUR);
+  put(w, KEY_CHECKPOINTS "shop/b", &undo.base);
+  assert_int_equal(backup_cluster_due_ms(&w->api.cache), saved + HOUR + 60000);
+  world_free(w);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_a_new_user_makes_a_backup_of_the_state_due),
-      cmocka_unit_test(test_an_assigned_member_is_not_advised_to_start_empty),
-      cmocka_unit_test(test_members_get_volumes_as_servers_join),
-      cmocka_unit_test(test_a_new_member_restores_the_end_of_its_own_archive),
-      cmocka_unit_test(test_the_archive_never_replaces_a_surviving_member),
-      cmocka_unit_test(test_readiness_from_before_the_loss_does_not_count),
-      cmocka_unit_test(test_a_deploy_makes_a_backup_of_the_state_due),
-      cmocka_unit_test(test_a_retry_keeps_a_reset_volume_whose_node_is_down),
-      cmocka_unit_test(test_a_retry_keeps_a_reset_member_whose_node_is_down),
+      cmocka_unit_test(test_a_new_user_makes_a_backup_of_the_state_due),       cmocka_unit_test(test_a_data_rollback_makes_a_backup_of_the_state_due),
+      cmocka_unit_test(test_an_assigned_member_is_not_advised_to_start_empty), cmocka_unit_test(test_members_get_volumes_as_servers_join),
+      cmocka_unit_test(test_a_new_member_restores_the_end_of_its_own_archive), cmocka_unit_test(test_the_archive_never_replaces_a_surviving_member),
+      cmocka_unit_test(test_readiness_from_before_the_loss_does_not_count),    cmocka_unit_test(test_a_deploy_makes_a_backup_of_the_state_due),
+      cmocka_unit_test(test_a_retry_keeps_a_reset_volume_whose_node_is_down),  cmocka_unit_test(test_a_retry_keeps_a_reset_member_whose_node_is_down),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
