@@ -101,9 +101,12 @@ void push_remember(Model__GitState *state, json_t *hashes) {
 void push_forget_changed(Model__GitState *state, const json_t *hashes) {
   for (size_t i = 0; i < state->n_deployed; i++) {
     Model__Pair *part = state->deployed[i];
+    if (push_is_revision(part) || strcmp(PB_STR(part->value), PUSH_HASH_BLOCKED) == 0)
+      continue;
+
     bool is_same = strcmp(json_text(hashes, PB_STR(part->key)), PB_STR(part->value)) == 0;
-    if (!is_same && !push_is_revision(part) && !names_contain(state->unchanged, state->n_unchanged, PB_STR(part->key)))
-      api_set_text(&part->value, "unknown");
+    if (!is_same && !names_contain(state->unchanged, state->n_unchanged, PB_STR(part->key)))
+      api_set_text(&part->value, PUSH_HASH_UNKNOWN);
   }
 }
 

@@ -7,6 +7,10 @@
 
 #include "proto/model.pb-c.h"
 
+/* These replace a part's hash, and match no commit. */
+#define PUSH_HASH_UNKNOWN "unknown" /* an unfinished deploy may have changed the part */
+#define PUSH_HASH_BLOCKED "blocked" /* its project was also rolled back, so pushes fail until `orcactl git deploy` */
+
 /* Returns an object with the hash of each part. deploy: the body of POST /deploy; encrypted: PROJECT → text, or NULL. */
 json_t *push_hashes(const json_t *deploy, const json_t *encrypted);
 /* Takes the parts that `state` (may be NULL) has with the same hash out of deploy and encrypted. Returns the names of those parts. */

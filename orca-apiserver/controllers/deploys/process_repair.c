@@ -13,7 +13,7 @@
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/team/team_policy.h"
 
-#define ACTOR "orca"
+#define ACTOR DEPLOY_AUTOMATIC_ACTOR
 #define NOTE_MAX 4096u
 
 /* ---- decisions ---- */

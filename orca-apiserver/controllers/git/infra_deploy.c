@@ -14,6 +14,7 @@
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/git/push_rehearsal.h"
+#include "orca-apiserver/git/push_rollbacks.h"
 #include "orca-apiserver/rest/own_request.h"
 
 #define REHEARSALS_MAX 3u /* production can change during each */
@@ -26,25 +27,9 @@ int infra_post(struct infra_sync *s, const char *path, json_t *body, const char 
   return s->deploy ? 0 : -1;
 }
 
-/* Another master takes over while this one is unreachable, and may deploy a newer commit. */
-static bool was_taken_over(const struct infra_sync *s) {
-  const Model__GitState *state = git_state(s->ctx->cache, NULL);
-  return state && state->ms != s->previous_ms && strcmp(PB_STR(state->node), s->ctx->config->name) != 0;
-}
-
-/* Fetches again after the other master, which knows nothing of the requests that reached this one. */
-static void abandon(struct infra_sync *s) {
-  json_object_update(s->requested, s->consumed);
-  s->whole_asked |= s->whole;
-  s->full |= s->whole || json_object_size(s->requested);
-  s->asked = s->again = true;
-  s->stays = false;
-  infra_finish(s);
-}
-
 static void end_deploy(struct infra_sync *s, const char *result, const json_t *services, const char *text) {
-  if (was_taken_over(s))
-    abandon(s);
+  if (infra_was_taken_over(s))
+    infra_abandon(s);
   else
     infra_store_result(s, result, services, text);
 }
@@ -129,7 +114,7 @@ static void on_checked(void *arg, int status, const json_t *answer) {
 
 /* [git] may also have been removed during a long rehearsal. */
 static bool is_abandoned(const struct infra_sync *s) {
-  return !git_repo(s->ctx->cache) || was_taken_over(s);
+  return !git_repo(s->ctx->cache) || infra_was_taken_over(s);
 }
 
 static void replace_commit(struct infra_sync *s, json_t *answer) {
@@ -149,7 +134,7 @@ static void on_head(void *arg, json_t *answer, const struct err *err) {
   s->fetch = NULL;
 
   if (is_abandoned(s)) {
-    abandon(s);
+    infra_abandon(s);
   } else if (*head && strcmp(head, s->commit) != 0) {
     replace_commit(s, answer);
   } else if (*error) {
@@ -178,7 +163,7 @@ static void on_rehearsed(void *arg, const char *parameter, int status, const cha
   push_rehearsal_free(TAKE(s->rehearsal));
 
   if (is_abandoned(s)) {
-    abandon(s);
+    infra_abandon(s);
     return;
   }
   if (error) {
@@ -206,9 +191,25 @@ static int rehearse(struct infra_sync *s, const char *overwrite, struct err *err
   return s->rehearsal ? 0 : -1;
 }
 
+/* Returns PROJECT or PROJECT/NAME of a rollback that takes precedence over the deploy, or NULL. */
+static const char *find_rollback(const struct infra_sync *s) {
+  const char *blocked = s->whole ? NULL : push_find_blocked(git_state(s->ctx->cache, NULL));
+  if (blocked || !s->rollbacks_since_ms)
+    return blocked;
+  return push_find_rollback(s->ctx->cache, s->body, s->rollbacks_since_ms);
+}
+
 void infra_advance_deploy(struct infra_sync *s) {
-  if (was_taken_over(s)) {
-    abandon(s);
+  if (infra_was_taken_over(s)) {
+    infra_abandon(s);
+    return;
+  }
+
+  const char *rolled_back = find_rollback(s);
+  if (rolled_back) {
+    AUTO_FREE char *why = xasprintf("this deploy could undo a rollback in project %.*s: push a revert or a fix, then run `orcactl git deploy`",
+                                    (int)strcspn(rolled_back, "/"), rolled_back);
+    end_deploy(s, "failed", NULL, why);
     return;
   }
 

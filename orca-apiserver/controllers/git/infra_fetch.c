@@ -56,6 +56,8 @@ void infra_on_fetched(void *arg, json_t *answer, const struct err *err) {
     infra_plan_drift(s, answer, fault ? fault : error);
   } else if (!git_repo(s->ctx->cache)) { /* [git] was removed meanwhile */
     infra_finish(s);
+  } else if (infra_was_taken_over(s)) { /* the fetched commit may be older than the other master's */
+    infra_abandon(s);
   } else if (*error && s->commit[0]) {
     infra_store_result(s, "failed", NULL, fault ? fault : error);
   } else if (*error || !json_object_get(answer, "deploy")) {
@@ -69,7 +71,7 @@ void infra_on_fetched(void *arg, json_t *answer, const struct err *err) {
 
 json_t *infra_fetch_request(struct infra_sync *s, const Model__GitRepo *repo, struct err *err) {
   const Model__GitState *state = git_state(s->ctx->cache, NULL);
-  bool anew = s->full || s->drift || !state || strcmp(PB_STR(state->result), "deploying") == 0;
+  bool anew = s->full || s->drift || !state || git_deploying_master(state);
   s->only_hashes = !anew && !state->n_deployed && strcmp(PB_STR(state->result), "deployed") == 0;
   anew |= s->only_hashes;
   char home[PATH_MAX];
@@ -108,6 +110,9 @@ void infra_start_fetch(struct infra_sync *s) {
   }
   if (!repo)
     return;
+
+  const Model__GitState *state = git_state(s->ctx->cache, NULL);
+  s->previous_ms = state ? state->ms : 0;
   s->busy = true;
   json_t *request = infra_fetch_request(s, repo, &err);
   s->fetch = request ? git_task_start(s->ctx->loop, request, infra_on_fetched, s, &err) : NULL;

@@ -85,7 +85,7 @@ void infra_prepare_deploy(struct infra_sync *s, const json_t *answer) {
     Model__GitState *state = infra_edit_commit(s, "deploying", all);
     api_set_text(&state->message, "");
     s->body = json_incref(body);
-    s->repeated = old && strcmp(PB_STR(old->result), "deploying") == 0;
+    s->repeated = git_deploying_master(old) != NULL;
     s->atomic = is_atomic(s->ctx->cache, body);
     s->names = json_incref(names);
     json_decref(s->encrypted);
@@ -109,8 +109,11 @@ void infra_prepare_deploy(struct infra_sync *s, const json_t *answer) {
     s->checked = false;
     s->rehearsed[0] = 0;
     s->rehearsals = 0;
+    if (s->whole)
+      s->rollbacks_since_ms = s->whole_asked_ms;
+    else if (git_deploying_master(old) && old->ms != s->started_ms)
+      s->rollbacks_since_ms = old->ms;
     s->started_ms = state->ms;
-    s->previous_ms = old ? old->ms : 0;
     bool forced = json_is_true(json_object_get(answer, "forced"));
     snprintf(text, sizeof text, "the branch was force-pushed and no longer contains commit %.*s", INFRA_SHORT_COMMIT, old ? PB_STR(old->commit) : "");
     const char *differs = json_text_or_null(answer, "differs");

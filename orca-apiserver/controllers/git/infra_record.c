@@ -9,6 +9,7 @@
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/push_changes.h"
 #include "orca-apiserver/git/push_revisions.h"
+#include "orca-apiserver/git/push_rollbacks.h"
 #include "orca-apiserver/state/records.h"
 
 void infra_report_status(struct infra_sync *s, const char *state, const char *text) {
@@ -37,11 +38,20 @@ void infra_set_names(char ***list, size_t *count, const json_t *names) {
     (*list)[i] = xstrdup(json_string_value(json_array_get(names, i)));
 }
 
+static void invalidate_hashes(const struct infra_sync *s, Model__GitState *unfinished) {
+  bool was_interrupted = unfinished->ms != s->started_ms;
+  if (was_interrupted || s->may_have_changed)
+    push_forget_changed(unfinished, was_interrupted ? NULL : s->hashes);
+
+  int64_t since_ms = was_interrupted ? unfinished->ms : s->rollbacks_since_ms;
+  if (since_ms)
+    push_block_rolled_back(s->ctx->cache, unfinished, since_ms);
+}
+
 Model__GitState *infra_edit_commit(struct infra_sync *s, const char *result, const json_t *services) {
   Model__GitState *state = infra_edit(s);
-  bool was_interrupted = state->ms != s->started_ms;
-  if (git_deploying_master(state) && (was_interrupted || s->may_have_changed))
-    push_forget_changed(state, was_interrupted ? NULL : s->hashes);
+  if (git_deploying_master(state))
+    invalidate_hashes(s, state);
 
   api_set_text(&state->node, s->ctx->config->name);
   api_set_text(&state->commit, s->commit);
@@ -54,12 +64,19 @@ Model__GitState *infra_edit_commit(struct infra_sync *s, const char *result, con
   return state;
 }
 
+/* The cache may not have this master's last write yet. */
+static uint64_t known_revision(const struct infra_sync *s) {
+  uint64_t cached = 0;
+  api_record_at(s->ctx->cache, API_GIT, KEY_GIT, &cached);
+  return cached > s->controller.revision ? cached : s->controller.revision;
+}
+
 void infra_store(struct infra_sync *s, Model__GitState *state, const char *kind, const char *message) {
   const Model__GitRepo *repo = git_repo(s->ctx->cache);
   if (repo) {
     struct storec_txn *txn = storec_txn_new();
     api_set_text(&state->repo, repo->repo);
-    storec_put_message(txn, KEY_GIT, &state->base, 0);
+    api_put_at(txn, KEY_GIT, known_revision(s), &state->base);
     if (kind)
       writer_service_event(s->ctx->writer, txn, NULL, kind, "", "", "%s", message);
     controller_commit(&s->controller, txn);

@@ -8,9 +8,9 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
-#include "common/spec/node_faults.h"
 #include "orca-apiserver/controllers/git/infra_task.h"
 #include "orca-apiserver/controllers/table.h"
+#include "orca-apiserver/gateway/node_links.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/git/push_rehearsal.h"
@@ -28,7 +28,7 @@ void infra_finish(struct infra_sync *s) {
   json_decref(s->body);
   json_decref(s->names);
   s->body = s->names = NULL;
-  s->started_ms = 0;
+  s->started_ms = s->rollbacks_since_ms = 0;
   s->busy = s->may_have_changed = false;
   if (s->again)
     controller_run_in(&s->controller, SOON);
@@ -36,9 +36,32 @@ void infra_finish(struct infra_sync *s) {
     controller_run_in(&s->controller, (int64_t)PB_GET(repo, interval_ms, DEFAULT_INTERVAL_MS) * NS_PER_MS);
 }
 
+bool infra_was_taken_over(const struct infra_sync *s) {
+  const Model__GitState *state = git_state(s->ctx->cache, NULL);
+  return state && state->ms != s->previous_ms && strcmp(PB_STR(state->node), s->ctx->config->name) != 0;
+}
+
+void infra_abandon(struct infra_sync *s) {
+  if (s->started_ms)
+    json_object_update(s->requested, s->consumed);
+
+  /* An old `git deploy` would overwrite the manual changes since then. */
+  bool is_recent = controller_now_ms(s->ctx) - s->whole_asked_ms < DEPLOY_MAX_MS;
+  s->whole_asked |= s->whole && is_recent && git_repo(s->ctx->cache);
+  s->full |= s->whole_asked || json_object_size(s->requested) || json_object_size(s->included);
+  s->asked = s->again = true;
+  s->stays = false;
+  infra_finish(s);
+}
+
 static void on_stored(void *arg, bool succeeded, const struct err *err) {
   struct infra_sync *s = arg;
-  (void)succeeded;
+  if (!succeeded && !err) { /* another master has changed the record */
+    s->controller.revision = 0;
+    infra_abandon(s);
+    return;
+  }
+
   s->again |= err != NULL;
   if (!err && s->body)
     infra_advance_deploy(s);
@@ -49,21 +72,34 @@ static void on_stored(void *arg, bool succeeded, const struct err *err) {
 static bool needs_takeover(const struct api_cache *cache, int64_t now_ms) {
   const Model__GitState *state = git_state(cache, NULL);
   const char *owner = git_deploying_master(state);
-  return owner && (now_ms - state->ms >= DEPLOY_MAX_MS || node_machine_is_lost(api_cache_node_status(cache, owner)));
+  return owner && (now_ms - state->ms >= DEPLOY_MAX_MS || !node_links_has_master(cache, owner));
+}
+
+/* A scheduler keeps leading while its API server is down. The first master with a working one then stands in. */
+static bool acts_as_leader(const struct controller_context *ctx) {
+  const Model__Leader *leader = api_record_at(ctx->cache, API_LEADER, KEY_SCHEDULER_LEADER, NULL);
+  if (!leader || node_links_has_master(ctx->cache, PB_STR(leader->node)))
+    return controller_leads(ctx);
+
+  struct api_records masters = api_records(ctx->cache, API_MASTERS);
+  for (const Model__Master *master; (master = api_next(&masters));)
+    if (node_links_has_master(ctx->cache, PB_STR(master->name)))
+      return strcmp(master->name, ctx->config->name) == 0;
+  return controller_leads(ctx);
 }
 
 /* Returns whether another master has to fetch. */
 static bool is_of_another(const struct infra_sync *s) {
   /* Only the leader takes over, or two masters could displace each other forever. */
   if (needs_takeover(s->ctx->cache, controller_now_ms(s->ctx)))
-    return !controller_leads(s->ctx);
+    return !acts_as_leader(s->ctx);
 
   /* A restarted master repeats its own deploy even if it does not lead, since the others wait for it. */
   const char *owner = git_deploying_master(git_state(s->ctx->cache, NULL));
   if (owner)
     return strcmp(owner, s->ctx->config->name) != 0;
 
-  return !s->asked && !controller_leads(s->ctx);
+  return !s->asked && !acts_as_leader(s->ctx);
 }
 
 static void on_timer(void *arg) {
@@ -112,6 +148,8 @@ void infra_sync_again(const struct controller_set *set, bool confirm) {
   const Model__GitState *state = git_state(s->ctx->cache, NULL);
   if (confirm && state && strcmp(PB_STR(state->result), "held") == 0)
     snprintf(s->confirmed, sizeof s->confirmed, "%s", PB_STR(state->commit));
+  if (!confirm)
+    s->whole_asked_ms = controller_now_ms(s->ctx);
   s->whole_asked |= !confirm;
   s->full = true;
   infra_sync_now(set);
@@ -156,7 +194,7 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
   if (kind == API_CLUSTER && s->ctx->store->is_connected(s->ctx->host)) /* otherwise they are followed at the connection */
     follow_settings(arg);
 
-  if (kind == API_NODE_STATUS && !s->busy && needs_takeover(s->ctx->cache, controller_now_ms(s->ctx)))
+  if (kind == API_NODE_LINKS && !s->busy && needs_takeover(s->ctx->cache, controller_now_ms(s->ctx)))
     controller_run_within(&s->controller, LOOK_AGAIN);
 }
 

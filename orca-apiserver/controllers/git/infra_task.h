@@ -18,7 +18,7 @@ struct infra_sync {
   char rehearsed[80];    /* its parameter for the deploy; "": it has not passed */
   unsigned rehearsals;   /* of the current commit */
   int64_t started_ms;    /* when its deploy began; 0: none is running */
-  int64_t previous_ms;   /* of the record that it replaced, which the cache may still have */
+  int64_t previous_ms;   /* of the record when the current task began */
   infra_drift_fn *drift; /* waits for an answer; NULL: the current fetch is for a deploy */
   void *drift_arg;
   json_t *body, *names; /* of the deploy that is being started */
@@ -33,8 +33,12 @@ struct infra_sync {
   bool checked;         /* a dry run has shown that the deploy is accepted */
   char secrets_of[65];  /* the project whose file is being sent */
   char commit[80], subject[200], confirmed[80];
-  char *hosts;           /* the git host's SSH keys, of the last fetch */
-  uint8_t settings[32];  /* hash of [git] when it was used last */
+  char *hosts;          /* the git host's SSH keys, of the last fetch */
+  uint8_t settings[32]; /* hash of [git] when it was used last */
+
+  int64_t whole_asked_ms;     /* of the last `git deploy` */
+  int64_t rollbacks_since_ms; /* a later rollback takes precedence over the current deploy; 0: none does */
+
   bool asked;            /* by a push or a user: else only one master looks at the branch */
   bool whole_asked;      /* by `git deploy`: the next deploy also takes back what was changed by hand */
   bool whole;            /* the current one does */
@@ -90,5 +94,9 @@ void infra_start_fetch(struct infra_sync *s);
 
 /* Ends the current task, and schedules the next fetch. */
 void infra_finish(struct infra_sync *s);
+/* Returns whether another master has begun or ended a deploy since the current task began. */
+bool infra_was_taken_over(const struct infra_sync *s);
+/* Yields to another master, and fetches again after it for the requests that reached only this one. */
+void infra_abandon(struct infra_sync *s);
 
 #endif

@@ -45,7 +45,7 @@ def test_a_restarted_follower_resumes_and_a_lost_leader_is_replaced(cluster, tmp
         await_result(survivor, commit, "deployed")
 
         start_slow_deploy(repo, leader, "second")
-        wait_for(lambda: deployed_version(survivor) == "second")
+        wait_for(lambda: deployed_version(survivor) == "second", 60)
         leader.kill()
         try:
             revert = push(repo, "first")
@@ -53,3 +53,41 @@ def test_a_restarted_follower_resumes_and_a_lost_leader_is_replaced(cluster, tmp
             assert deployed_version(survivor) == "first"
         finally:
             leader.start()
+
+
+def test_a_takeover_from_a_hung_api_server_keeps_a_later_rollback(cluster, tmp_path):
+    leader, _, survivor = three_masters(cluster)
+    with GitHost() as host:
+        repo = Repository(cluster, host, tmp_path / "repo")
+        await_result(leader, start_slow_deploy(repo, leader, "first"), "deployed")
+        commit = push(repo, "second")
+        cluster.ctl("webhooks", "test", repo.hook)
+        wait_for(lambda: deployed_version(survivor) == "second", 60)
+
+        with leader.frozen("apiserver"):
+            assert survivor.api("POST", "/api/v1/services/web/rollback?project=shop").status < 300
+            await_result(survivor, commit, "failed")
+            assert "could undo a rollback in project shop" in survivor.api("GET", "/api/v1/git").json()["message"]
+
+        unrelated = repo.checkout.push({"README.md": "changed"})
+        cluster.ctl("webhooks", "test", repo.hook)
+        state = repo.wait(unrelated)
+        assert deployed_version(survivor) == "first" and state["result"] == "failed", state
+
+        cluster.ctl("git", "deploy", timeout=120)
+        assert deployed_version(survivor) == "second"
+        repo.push(service_text({"VERSION": "third"}))
+
+
+def test_a_queued_git_deploy_keeps_a_later_rollback(cluster, tmp_path):
+    with GitHost() as host:
+        repo = Repository(cluster, host, tmp_path / "repo")
+        repo.push(service_text({"VERSION": "first"}))
+        commit = repo.checkout.push({"services/shop/service.toml": service_text({"VERSION": "second", "START_DELAY_MS": "60000"})})
+        cluster.ctl("webhooks", "test", repo.hook)
+        wait_for(lambda: deployed_version(cluster) == "second", 60)
+
+        assert cluster.api("POST", "/api/v1/git/deploy").status < 300
+        cluster.ctl("rollback", "shop/web")
+        assert "could undo a rollback in project shop" in repo.wait(commit)["message"]
+        assert deployed_version(cluster) == "first"
