@@ -14,6 +14,7 @@
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/state/backups/backup_records.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/operations/drills.h"
@@ -212,7 +213,7 @@ static const char *role_problem(struct api_view *v, bool checks_fail) {
 
 /* The scheduler does not know about previews, so its message advises a restore. */
 static bool has_lost_preview_volume(const struct api_view *v) {
-  if (!v->spec || !api_record(v->cache, API_PREVIEWS, v->service->project, NULL))
+  if (!v->spec || !backup_is_of_preview(v->cache, v->service->project))
     return false;
 
   struct api_records all = volumes_of_project(v->cache, v->service->project);

@@ -357,16 +357,13 @@ static void print_recovery_options(const struct api_cache *cache, const Model__V
 }
 
 static void way_back(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, int64_t now_ms, struct buf *text) {
-  if (backup_is_of_preview(cache, record->project)) {
-    buf_printf(text, " Previews have no backups: run `orcactl preview rm %s`, and create the preview again.", record->project);
-    return;
-  }
-
   bool has_backup = volume_last_backup(cache, record) || last_partial_backup(cache, record);
   print_recovery_options(cache, record, id, now_ms, text);
 
-  if (!has_backup &&
-      backup_is_by_command(api_service_spec(cache, api_cache_service(cache, record->project, volume_first_user(cache, record), NULL)))) {
+  if (backup_is_of_preview(cache, record->project)) {
+    buf_printf(text, " Previews have no backups: to start over, run `orcactl preview rm %s` and create the preview again.", record->project);
+  } else if (!has_backup &&
+             backup_is_by_command(api_service_spec(cache, api_cache_service(cache, record->project, volume_first_user(cache, record), NULL)))) {
     buf_printf(text, " Its service uses its own backup command: restore it with the service's tools.");
   } else if (!has_backup) {
     buf_printf(text, " The volume has no backup.");

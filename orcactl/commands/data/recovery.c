@@ -312,6 +312,11 @@ static int follow(struct ctl *ctl, const json_t *state) {
   if (rc == CTL_OK)
     return report_success(ctl, id);
 
+  AUTO_JSON json_t *operation = NULL;
+  struct err err;
+  if (operation_get(ctl, id, &operation, &err) == 0) /* otherwise the connection error was already reported */
+    print_warnings(operation, "mismatch");
+
   view_say(stderr, "Some steps did not finish. Fix the errors, then run `orcactl operations retry %s`.", id);
   return rc;
 }
