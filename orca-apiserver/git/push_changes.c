@@ -8,6 +8,8 @@
 #include "common/bus/pb.h"
 #include "common/crypto/crypto.h"
 #include "common/json.h"
+#include "common/spec/pairs.h"
+#include "common/spec/spec_table.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/push_revisions.h"
 #include "orca-apiserver/state/records.h"
@@ -99,6 +101,10 @@ void push_remember(Model__GitState *state, json_t *hashes) {
 }
 
 void push_forget_changed(Model__GitState *state, const json_t *hashes) {
+  for (size_t i = 0; i < state->n_services; i++)
+    if (!pairs_find(state->deployed, state->n_deployed, state->services[i]))
+      spec_pairs_add(&state->base, "deployed", state->services[i], PUSH_HASH_UNKNOWN);
+
   for (size_t i = 0; i < state->n_deployed; i++) {
     Model__Pair *part = state->deployed[i];
     if (push_is_revision(part) || strcmp(PB_STR(part->value), PUSH_HASH_BLOCKED) == 0)

@@ -207,8 +207,9 @@ void infra_advance_deploy(struct infra_sync *s) {
 
   const char *rolled_back = find_rollback(s);
   if (rolled_back) {
-    AUTO_FREE char *why = xasprintf("this deploy could undo a rollback in project %.*s: push a revert or a fix, then run `orcactl git deploy`",
-                                    (int)strcspn(rolled_back, "/"), rolled_back);
+    AUTO_FREE char *why =
+        xasprintf("this deploy could undo a rollback in project %.*s: push a revert or a fix, review `orcactl drift`, then run `orcactl git deploy`",
+                  (int)strcspn(rolled_back, "/"), rolled_back);
     end_deploy(s, "failed", NULL, why);
     return;
   }
