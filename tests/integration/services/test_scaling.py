@@ -87,14 +87,19 @@ def test_what_is_open_keeps_a_service_awake(cluster, kind):
         port = free.getsockname()[1]
     cluster.deploy("shop", spec("one", '[service.scale]\nmin = 0\nmax = 1\nwake = true\ncooldown = "3s"', f'replicas = "auto"\nnode_port = {port}'))
     assert cluster.get("web.test").text == "one\n"
+    wait_for(lambda: not cluster.containers("shop/web"), 30, message="it sleeps")  # or the cooldown could end before the connection is reported
+
     before = scalings(cluster)
     if kind == "request":
         assert cluster.get("web.test", "/slow?8000", timeout=30).status == 200
         held = None
     else:
         held = WebSocket(cluster.address, cluster.ports["http"], "/ws", "", {"Host": "web.test"}) if kind == "websocket" else socket.create_connection((cluster.address, port))
+        wait_for(lambda: cluster.running("shop/web"), 30, message="it wakes")
         time.sleep(8)  # several times the cooldown
-    assert scalings(cluster) == before
+
+    since = scalings(cluster)[len(before):]
+    assert len(since) == 1 and "from 0 to 1" in since[0], since
     if held:
         held.close()
     wait_for(lambda: not cluster.containers("shop/web"), 30, message="it sleeps")
