@@ -86,16 +86,16 @@ def test_what_is_open_keeps_a_service_awake(cluster, kind):
         free.bind(("127.0.0.1", 0))
         port = free.getsockname()[1]
     cluster.deploy("shop", spec("one", '[service.scale]\nmin = 0\nmax = 1\nwake = true\ncooldown = "3s"', f'replicas = "auto"\nnode_port = {port}'))
-    assert cluster.get("web.test").text == "one\n"
-    wait_for(lambda: not cluster.containers("shop/web"), 30, message="it sleeps")  # or the cooldown could end before the connection is reported
-
+    wait_for(lambda: not cluster.containers("shop/web"), 30, message="it sleeps")
     before = scalings(cluster)
+
+    # Waking starts a new cooldown. The deploy's could end before the connection is reported.
+    assert cluster.get("web.test", timeout=30).text == "one\n"
     if kind == "request":
         assert cluster.get("web.test", "/slow?8000", timeout=30).status == 200
         held = None
     else:
         held = WebSocket(cluster.address, cluster.ports["http"], "/ws", "", {"Host": "web.test"}) if kind == "websocket" else socket.create_connection((cluster.address, port))
-        wait_for(lambda: cluster.running("shop/web"), 30, message="it wakes")
         time.sleep(8)  # several times the cooldown
 
     since = scalings(cluster)[len(before):]
