@@ -32,7 +32,7 @@ static const Model__Checkpoint *last_undo_before(const struct api_cache *cache, 
   return last;
 }
 
-/* Returns the undo checkpoint of the rollback that may have discarded what the backup's volumes contained at that time, or NULL.
+/* Returns the undo checkpoint of the rollback that may have discarded the contents of the backup's volumes as of time_ms, or NULL.
  * The search continues from each restored checkpoint, so it skips rollbacks that were undone. */
 static const Model__Checkpoint *discarded_by(const struct api_cache *cache, const Model__Backup *backup, int64_t time_ms) {
   const Model__Checkpoint *undo = last_undo_before(cache, backup, UINT64_MAX);

@@ -7,7 +7,7 @@
 
 #include "proto/model.pb-c.h"
 
-/* These replace a part's hash, and match no commit. */
+/* Placeholders for a hash in GitState.deployed. They never equal a real hash. */
 #define PUSH_HASH_UNKNOWN "unknown" /* an unfinished deploy may have changed the part */
 #define PUSH_HASH_BLOCKED "blocked" /* its project was also rolled back, so pushes fail until `orcactl git deploy` */
 

@@ -45,7 +45,7 @@ void infra_abandon(struct infra_sync *s) {
   if (s->started_ms)
     json_object_update(s->requested, s->consumed);
 
-  /* An old `git deploy` would overwrite the manual changes since then. */
+  /* Repeating an old `git deploy` request would overwrite later manual changes. */
   bool is_recent = controller_now_ms(s->ctx) - s->whole_asked_ms < DEPLOY_MAX_MS;
   s->whole_asked |= s->whole && is_recent && git_repo(s->ctx->cache);
   s->full |= s->whole_asked || json_object_size(s->requested) || json_object_size(s->included);

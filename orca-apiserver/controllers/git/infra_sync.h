@@ -7,7 +7,8 @@
  *
  * A push deploys only what differs from the commit that was deployed before. A deploy that was interrupted by a restart is repeated, which changes
  * only what is missing. One at a time. With several masters, that of the active scheduler looks at the branch; a push or a user is served by the
- * master that they reached. Threads: the loop's. */
+ * master that they reached. If the deploying API server fails, another master takes over. A repeated deploy fails if it could undo a later
+ * rollback (git/push_rollbacks.h). Threads: the loop's. */
 #ifndef ORCA_APISERVER_INFRA_SYNC_H
 #define ORCA_APISERVER_INFRA_SYNC_H
 

@@ -177,7 +177,7 @@ static bool has_any(const struct api_cache *cache, enum api_kind kind, const cha
   return count;
 }
 
-/* Only its node deletes an instance's status, so that of a removed node stays. */
+/* Ignores the instance statuses of removed nodes, which can no longer delete them. */
 static bool has_containers(const struct api_cache *cache, const char *project) {
   struct api_records all = api_records_of_project(cache, API_INSTANCE_STATUS, project);
   for (const Model__InstanceStatus *status; (status = api_next(&all));)
