@@ -11,11 +11,13 @@
 #include "common/mutant.h"
 #include "common/spec/ids.h"
 #include "common/storec/storec.h"
+#include "orca-scheduler/link_watch.h"
 #include "orca-scheduler/sched_core.h"
 
 #define LEASE_NS (5 * NS_PER_SEC)
 #define TXN_TIMEOUT_NS (10 * NS_PER_SEC)
 #define RETRY_NS (250 * NS_PER_MS)
+#define TAKEOVER_NS (10 * NS_PER_SEC) /* longer than a restart of an API server */
 
 static const char *const mirrored[] = {KEY_CLUSTER,     "/leader/",    KEY_SERVICES,        KEY_REVISIONS, KEY_NODES,
                                        KEY_NODE_STATUS, KEY_INSTANCES, KEY_INSTANCE_STATUS, KEY_ROLLOUTS,  KEY_HISTORY_SCHEDULER,
@@ -26,19 +28,21 @@ struct sched_store {
   struct storec *storec;
   struct storec_mirror *mirror;
   struct storec_lease *lease;
+  struct link_watch *links;
   struct sched_core *core;
   struct sched_actions actions;
   char *node;
   void (*status)(void *arg, const char *text);
   void *status_arg;
   struct loop_hook hook;
-  struct loop_timer timer;    /* the core's next step, or a retry */
+  struct loop_timer timer;    /* the core's next step, a retry or a takeover */
   int64_t base_ms, base_mono; /* see now_ms() */
 
   uint64_t lease_id;   /* 0: none */
   uint64_t leader_mod; /* of the key, as mirrored; 0: absent */
-  bool leader_is_this_node;
-  uint64_t my_mod; /* of the key as this process wrote it; 0: it does not hold the key */
+  char leader[64];     /* the node in the key; empty: none */
+  int64_t takeover_at; /* 0: no takeover is planned */
+  uint64_t my_mod;     /* of the key as this process wrote it; 0: it does not hold the key */
   bool synced, in_flight;
   bool stale;                              /* the core contains decisions that may not be stored */
   bool announced;                          /* the leadership was logged */
@@ -69,6 +73,10 @@ static bool leads(const struct sched_store *s) {
   return s->lease_id && s->my_mod && s->leader_mod == s->my_mod;
 }
 
+static bool leader_is_this_node(const struct sched_store *s) {
+  return strcmp(s->leader, s->node) == 0;
+}
+
 static void stop_leading(struct sched_store *s, const char *why) {
   if (s->announced) {
     log_warn("lost leadership", "reason", why);
@@ -85,9 +93,10 @@ static void step_core(struct sched_store *s, const struct sched_event *event) {
     log_warn("failed to decode a record", "key", event->key, "error", err.msg);
 }
 
-static void leader_changed(struct sched_store *s, uint64_t mod_revision, bool this_node) {
+static void leader_changed(struct sched_store *s, uint64_t mod_revision, const char *node) {
   s->leader_mod = mod_revision;
-  s->leader_is_this_node = this_node;
+  snprintf(s->leader, sizeof s->leader, "%s", node);
+  s->takeover_at = 0;
   if (s->announced && !leads(s))
     stop_leading(s, "another scheduler took over");
   s->due = true;
@@ -107,7 +116,7 @@ static void on_put(void *arg, const char *key, const uint8_t *value, size_t len,
   if (strcmp(key, KEY_SCHEDULER_LEADER) == 0) {
     struct err err;
     Model__Leader *leader = (Model__Leader *)pb_unpack(&model__leader__descriptor, value, len, &err);
-    leader_changed(s, mod_revision, leader && strcmp(PB_STR(leader->node), s->node) == 0);
+    leader_changed(s, mod_revision, leader ? PB_STR(leader->node) : "");
     if (leader)
       model__leader__free_unpacked(leader, NULL);
     return;
@@ -124,7 +133,7 @@ static void on_del(void *arg, const char *key, uint64_t mod_revision) {
   (void)mod_revision;
   struct sched_store *s = arg;
   if (strcmp(key, KEY_SCHEDULER_LEADER) == 0) {
-    leader_changed(s, 0, false);
+    leader_changed(s, 0, "");
     return;
   }
   if (strcmp(key, KEY_CLUSTER) == 0)
@@ -162,7 +171,7 @@ static void reset_core(struct sched_store *s) {
   s->synced = s->stale = false;
   s->mirror_revision = 0;
   s->leader_mod = 0;
-  s->leader_is_this_node = false;
+  s->leader[0] = '\0';
   s->core = sched_core_new();
   sched_core_zones(s->core, zone_load);
   s->mirror = storec_mirror_new(s->storec, mirrored, sizeof mirrored / sizeof *mirrored, &ops, s);
@@ -194,6 +203,35 @@ static void acquire_leadership(struct sched_store *s) {
   storec_put_message(txn, KEY_SCHEDULER_LEADER, &leader.base, s->lease_id);
   s->in_flight = true;
   storec_commit(s->storec, txn, TXN_TIMEOUT_NS, acquire_done, s);
+}
+
+/* The API server beside the leader runs the controllers, so the leadership must move to a master that has one. */
+static bool should_take_over(const struct sched_store *s) {
+  return link_watch_has_master(s->links, s->node) && !link_watch_has_master(s->links, s->leader);
+}
+
+static void stand_by(struct sched_store *s) {
+  if (!should_take_over(s))
+    return;
+
+  if (!s->takeover_at)
+    s->takeover_at = loop_now(s->loop) + TAKEOVER_NS;
+  if (loop_now(s->loop) < s->takeover_at) {
+    set_timer(s, s->takeover_at);
+    return;
+  }
+
+  log_warn("taking over from a leader whose API server is unavailable", "leader", s->leader);
+  s->takeover_at = 0;
+  acquire_leadership(s);
+}
+
+static void on_links_changed(void *arg) {
+  struct sched_store *s = arg;
+  if (should_take_over(s))
+    s->due = true;
+  else
+    s->takeover_at = 0;
 }
 
 static void on_granted(void *arg, uint64_t id) {
@@ -269,7 +307,7 @@ static void run_core(struct sched_store *s) {
 }
 
 static void run_or_acquire(struct sched_store *s) {
-  if (s->stale && (!s->leader_is_this_node || leads(s))) {
+  if (s->stale && (!leader_is_this_node(s) || leads(s))) {
     /* The unknown transaction is fenced, by this process's new leadership or by another scheduler's. */
     reset_core(s);
   } else if (!s->lease_id) {
@@ -277,8 +315,10 @@ static void run_or_acquire(struct sched_store *s) {
   } else if (!leads(s)) {
     s->due = false;
     /* A record of this node was written by a previous process, or by this one before it lost the leadership. */
-    if (!s->leader_mod || s->leader_is_this_node)
+    if (!s->leader_mod || leader_is_this_node(s))
       acquire_leadership(s);
+    else
+      stand_by(s);
   } else {
     if (!s->announced) {
       log_info("leads");
@@ -323,6 +363,7 @@ struct sched_store *sched_store_new(struct loop *loop, struct bus *bus, const st
     return NULL;
   }
   reset_core(s);
+  s->links = link_watch_new(s->storec, on_links_changed, s);
   s->lease = storec_lease_new(s->storec, LEASE_NS, &lease_ops, s);
   return s;
 }
@@ -340,6 +381,7 @@ void sched_store_free(struct sched_store *s) {
     return;
   loop_hook_remove(s->loop, &s->hook);
   storec_mirror_free(s->mirror);
+  link_watch_free(s->links);
   storec_lease_free(s->lease);
   storec_free(s->storec);
   loop_timer_cancel(s->loop, &s->timer); /* a commit that fails during the calls above sets it again */

@@ -1,10 +1,10 @@
 /* Connects the scheduler's core to the store: mirrors the records that it needs, holds the leadership, commits its decisions.
  *
  * Leadership is the key /leader/scheduler, bound to a lease of this process and written only where it is absent or this node's own (one process per
- * node: main.c holds a lock). Every transaction compares its mod_revision, so that a new leader fences all transactions of the former one. A
- * scheduler that is not the leader only mirrors. One transaction is in flight at a time; the next one is computed after the mirror has received the
- * last one. After a failed or unknown outcome the scheduler acquires the leadership again, which fences that transaction, and reloads its state from
- * the store. Threads: the loop's. */
+ * node: main.c holds a lock), or to replace a leader without an API server. Every transaction compares its mod_revision, so that a new leader fences
+ * all transactions of the former one. A scheduler that is not the leader only mirrors. One transaction is in flight at a time; the next one is
+ * computed after the mirror has received the last one. After a failed or unknown outcome the scheduler acquires the leadership again, which fences
+ * that transaction, and reloads its state from the store. Threads: the loop's. */
 #ifndef ORCA_SCHEDULER_SCHED_STORE_H
 #define ORCA_SCHEDULER_SCHED_STORE_H
 

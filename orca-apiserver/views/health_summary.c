@@ -191,12 +191,23 @@ static void of_floating_ips(struct health_summary *h, const struct api_cache *ca
       health_summary_add(h, 91, "no node holds the floating IP %s: see `orcactl events --kind address`", PB_STR(cluster->addresses[i]->ip));
 }
 
+static void of_leader(struct health_summary *h, const struct api_cache *cache) {
+  const Model__Leader *leader = api_record_at(cache, API_LEADER, KEY_SCHEDULER_LEADER, NULL);
+  if (!leader) {
+    health_summary_add(h, 92, "no scheduler is active: new instances cannot be scheduled");
+    return;
+  }
+
+  const char *master = PB_STR(leader->node);
+  if (cache->tables[API_NODE_LINKS].count && !node_links_has_master(cache, master))
+    health_summary_add(h, 67, "the API server on the leading master %s is unavailable: builds, backups and operations wait for a failover", master);
+}
+
 void health_summary_cluster(struct health_summary *h, const struct api_cache *cache, const struct route_table *table) {
   struct api_records nodes = api_records(cache, API_NODES);
   for (const Model__Node *node; (node = api_next(&nodes));)
     of_node(h, cache, PB_STR(node->name));
-  if (!api_cache_object(cache, API_LEADER, KEY_SCHEDULER_LEADER))
-    health_summary_add(h, 92, "no scheduler is active: new instances cannot be scheduled");
+  of_leader(h, cache);
   of_floating_ips(h, cache);
   if (table)
     of_proxies(h, cache, table);

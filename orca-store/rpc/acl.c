@@ -15,7 +15,7 @@ static const char *const *const may_read[ACL_ROLE_COUNT] = {
     [ACL_APISERVER] = (const char *const[]){"", NULL},
     [ACL_SCHEDULER] = (const char *const[]){"/services/", "/revisions/", "/revision-status/", "/nodes/", "/node-status/", "/instances/",
                                             "/instance-status/", "/rollouts/", "/jobs/", "/job-state/", "/job-runs/", "/cluster", "/leader/",
-                                            "/history/scheduler/", "/volumes/", "/storage", NULL},
+                                            "/history/scheduler/", "/volumes/", "/storage", "/node-links/", NULL},
     [ACL_ADMIN] = (const char *const[]){"", NULL},
 };
 

@@ -75,31 +75,18 @@ static bool needs_takeover(const struct api_cache *cache, int64_t now_ms) {
   return owner && (now_ms - state->ms >= DEPLOY_MAX_MS || !node_links_has_master(cache, owner));
 }
 
-/* A scheduler keeps leading while its API server is down. The first master with a working one then stands in. */
-static bool acts_as_leader(const struct controller_context *ctx) {
-  const Model__Leader *leader = api_record_at(ctx->cache, API_LEADER, KEY_SCHEDULER_LEADER, NULL);
-  if (!leader || node_links_has_master(ctx->cache, PB_STR(leader->node)))
-    return controller_leads(ctx);
-
-  struct api_records masters = api_records(ctx->cache, API_MASTERS);
-  for (const Model__Master *master; (master = api_next(&masters));)
-    if (node_links_has_master(ctx->cache, PB_STR(master->name)))
-      return strcmp(master->name, ctx->config->name) == 0;
-  return controller_leads(ctx);
-}
-
 /* Returns whether another master has to fetch. */
 static bool is_of_another(const struct infra_sync *s) {
   /* Only the leader takes over, or two masters could displace each other forever. */
   if (needs_takeover(s->ctx->cache, controller_now_ms(s->ctx)))
-    return !acts_as_leader(s->ctx);
+    return !controller_leads(s->ctx);
 
   /* A restarted master repeats its own deploy even if it does not lead, since the others wait for it. */
   const char *owner = git_deploying_master(git_state(s->ctx->cache, NULL));
   if (owner)
     return strcmp(owner, s->ctx->config->name) != 0;
 
-  return !s->asked && !acts_as_leader(s->ctx);
+  return !s->asked && !controller_leads(s->ctx);
 }
 
 static void on_timer(void *arg) {
