@@ -78,7 +78,22 @@ static void docker_is_told(void **state) {
   buf_free(&b);
 }
 
+static void attach_request_escapes_the_detach_keys(void **state) {
+  (void)state;
+  struct buf b = BUF_INIT(4096);
+  exec_request_attach("/v1.44", "abc", true, &b);
+  assert_false(b.failed);
+  assert_non_null(strstr(buf_str(&b), "POST /v1.44/containers/abc/attach?stream=1&stdin=1&stdout=1&stderr=1&detachKeys=ctrl-%40%2Cctrl-%5E%2C"));
+  assert_non_null(strstr(buf_str(&b), "Upgrade: tcp\r\nContent-Length: 0\r\n\r\n"));
+
+  buf_reset(&b);
+  exec_request_attach("/v1.44", "abc", false, &b);
+  assert_non_null(strstr(buf_str(&b), "&stdin=0&"));
+  buf_free(&b);
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(what_is_asked_for_is_checked), cmocka_unit_test(docker_is_told)};
+  const struct CMUnitTest tests[] = {cmocka_unit_test(what_is_asked_for_is_checked), cmocka_unit_test(docker_is_told),
+                                     cmocka_unit_test(attach_request_escapes_the_detach_keys)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
