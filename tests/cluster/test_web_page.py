@@ -62,10 +62,17 @@ def add_application(b, master):
         assert reply.status == 200
 
 
+def select(b, selector, value):
+    element = f"document.querySelector({json.dumps(selector)})"
+    wait_for(lambda: b.run(f"!!{element}"), 30, message=selector)
+    b.run(f"(e => {{ e.value = {json.dumps(value)}; e.dispatchEvent(new Event('change', {{bubbles: true}})) }})({element})")
+
+
 def add_database(b):
     go(b, "new/database")
     b.sees("Availability")
-    b.run("(e => { e.value = '3'; e.dispatchEvent(new Event('change', {bubbles: true})) })(document.querySelector('#members'))")
+    select(b, "#application", "/")  # "None", which shows the project field
+    select(b, "#members", "3")
     b.fill("#project", "shop")
     b.click("Review")
     b.click("Deploy")
