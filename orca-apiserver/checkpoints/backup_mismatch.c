@@ -76,10 +76,7 @@ static const Model__Backup *best_alternative(const struct api_cache *cache, cons
   struct api_records all = api_records_of(cache, API_BACKUPS, backup->project, backup->service);
 
   for (const Model__Backup *other; (other = api_next(&all));) {
-    bool fits = backup_is_restorable(other) && strcmp(backup_restore_slot(cache, other), backup_restore_slot(cache, backup)) == 0;
-    for (size_t i = 0; fits && i < backup->n_volumes; i++)
-      fits = names_contain(other->volumes, other->n_volumes, backup->volumes[i]);
-
+    bool fits = recovery_can_replace(cache, other, backup, backup->volumes, backup->n_volumes);
     if (fits && !discarded_by(cache, backup, other->ended_ms) && recovery_prefers(cache, other, best))
       best = other;
   }

@@ -29,19 +29,12 @@ static bool has_unreachable_new_volume(const struct operation_round *round, cons
   return false;
 }
 
-static bool can_replace(const struct api_cache *cache, const Model__Backup *backup, const Model__Backup *planned, const Model__OperationStep *step) {
-  bool fits = backup_is_restorable(backup) && strcmp(backup_restore_slot(cache, backup), backup_restore_slot(cache, planned)) == 0;
-  for (size_t i = 0; fits && i < step->n_items; i++)
-    fits = names_contain(backup->volumes, backup->n_volumes, step->items[i]);
-  return fits;
-}
-
 static const Model__Backup *best_backup(const struct api_cache *cache, const Model__Backup *planned, const Model__OperationStep *step) {
   struct api_records all = api_records_of(cache, API_BACKUPS, planned->project, planned->service);
   const Model__Backup *best = planned;
 
   for (const Model__Backup *backup; (backup = api_next(&all));)
-    if (can_replace(cache, backup, planned, step) && recovery_prefers(cache, backup, best))
+    if (recovery_can_replace(cache, backup, planned, step->items, step->n_items) && recovery_prefers(cache, backup, best))
       best = backup;
   return best;
 }
@@ -62,7 +55,7 @@ static const Model__Backup *best_in_other_target(const struct api_cache *cache, 
     for (size_t i = 0; i < backup->n_copies; i++)
       elsewhere |= backup_copy_is_usable(backup->copies[i]) && !is_in_target(failed, PB_STR(backup->copies[i]->target));
 
-    if (elsewhere && can_replace(cache, backup, failed, step) && recovery_prefers(cache, backup, best))
+    if (elsewhere && recovery_can_replace(cache, backup, failed, step->items, step->n_items) && recovery_prefers(cache, backup, best))
       best = backup;
   }
   return best;

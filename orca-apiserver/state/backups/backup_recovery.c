@@ -113,6 +113,14 @@ static struct recovery_volume *add_unrecorded(const struct api_cache *cache, str
   return v;
 }
 
+bool recovery_can_replace(const struct api_cache *cache, const Model__Backup *backup, const Model__Backup *planned, char **volumes, size_t count) {
+  for (size_t i = 0; i < count; i++)
+    if (!names_contain(backup->volumes, backup->n_volumes, volumes[i]))
+      return false;
+
+  return backup_is_restorable(backup) && strcmp(backup_restore_slot(cache, backup), backup_restore_slot(cache, planned)) == 0;
+}
+
 /* A backup in which something is missing is the last resort. */
 bool recovery_prefers(const struct api_cache *cache, const Model__Backup *b, const Model__Backup *than) {
   if (!than)

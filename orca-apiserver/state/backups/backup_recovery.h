@@ -63,5 +63,7 @@ bool recovery_restores_database(const struct api_cache *cache, const Model__Serv
 /* Returns whether the unfinished recovery has yet to replace this volume, so that its lost node can be removed. */
 bool recovery_restores_volume(const struct api_cache *cache, const Model__VolumeRecord *volume);
 bool recovery_prefers(const struct api_cache *cache, const Model__Backup *backup, const Model__Backup *than); /* true if `than` is NULL */
+/* Returns whether `backup` can restore these volumes instead of `planned`. */
+bool recovery_can_replace(const struct api_cache *cache, const Model__Backup *backup, const Model__Backup *planned, char **volumes, size_t count);
 
 #endif
