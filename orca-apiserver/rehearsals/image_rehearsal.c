@@ -9,6 +9,7 @@
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/images/update_actor.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 
 #define BUILD_WAIT_MS (INT64_C(30) * 60 * 1000)
 #define RETRY_MS (INT64_C(3600) * 1000) /* after "could not rehearse" */
@@ -176,6 +177,8 @@ const char *image_rehearsal_why_obsolete(const struct api_cache *cache, const Mo
   const Model__Revision *current = replaced_revision(cache, operation);
   if (!current || (service && (service->leaving || service->created_ms != update->service_created_ms)))
     return "the service was removed";
+  if (manual_rollback_since(cache, current->project, operation->created_ms))
+    return "the image could undo a rollback in its project";
   if (service && service->stopped && !current->spec->build)
     return "the service was stopped";
   if (has_successor(cache, operation))

@@ -5,7 +5,6 @@
 
 #include "orca-apiserver/state/record_writer.h"
 
-#define DEPLOY_AUTOMATIC_ACTOR "orca" /* Deploy.by of a rollback that no user requested */
 #define DEPLOY_ID_MAX 9
 #define DEPLOYS_KEPT 50u /* of each project */
 #define DEPLOYS_KEPT_DAYS 90

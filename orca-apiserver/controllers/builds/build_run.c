@@ -21,6 +21,7 @@
 #include "common/spec/spec_table.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/controllers/builds/build_choice.h"
+#include "orca-apiserver/controllers/builds/build_end.h"
 #include "orca-apiserver/controllers/builds/build_order.h"
 #include "orca-apiserver/controllers/builds/build_secrets.h"
 #include "orca-apiserver/git/build_fetch.h"
@@ -39,7 +40,6 @@
 #define PIECE ((size_t)64 << 10) /* EXEC_INPUT_MAX of agents */
 #define STORE_EVERY (500 * NS_PER_MS)
 #define AGAIN NS_PER_SEC
-#define KEPT 10u /* builds of a service */
 #define SKIPPED "skipped: no files matching [service.build] watch have changed"
 #define SHORT 10 /* characters of a commit in texts */
 
@@ -177,24 +177,6 @@ static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct
   }
 }
 
-/* The last build of an image that is in use says which sources it has. */
-static bool describes_used_image(const struct api_cache *cache, const struct api_smap_entry *list, size_t count, size_t at) {
-  const Model__Build *build = API_MSG(&list[at], Model__Build);
-  for (size_t i = at + 1; i < count; i++)
-    if (strcmp(PB_STR(API_MSG(&list[i], Model__Build)->image), PB_STR(build->image)) == 0)
-      return false;
-  return build->sources && *PB_STR(build->image) && build_image_is_used(cache, build->project, build->image, NULL);
-}
-
-static void forget_old(struct build_run *run, struct storec_txn *txn) {
-  size_t count;
-  const struct api_smap_entry *list = api_cache_of_service(run->ctx->cache, API_BUILDS, run->project, run->name, &count);
-  for (size_t i = 0; i + KEPT < count; i++)
-    if (api_build_is_over(API_MSG(&list[i], Model__Build)) && API_MSG(&list[i], Model__Build)->number != run->record->number &&
-        !describes_used_image(run->ctx->cache, list, count, i))
-      storec_delete(txn, list[i].key);
-}
-
 /* The image becomes a new revision, unless a newer build was faster. */
 static void add_revision(struct build_run *run, struct storec_txn *txn) {
   const struct controller_context *ctx = run->ctx;
@@ -237,12 +219,15 @@ static void add_end(struct build_run *run, struct storec_txn *txn) {
     writer_service_event(ctx->writer, txn, NULL, "build.failed", run->project, run->name, "build %" PRIu64 "%s: %s", b->number, from,
                          PB_STR(b->error));
   }
-  forget_old(run, txn);
+  build_forget_old(ctx->cache, b, txn);
 }
 
 static void on_timer(void *arg) {
   struct build_run *run = arg;
   const struct controller_context *ctx = run->ctx;
+  if (!run->skipped && build_yield_to_rollback(ctx->cache, run->record))
+    report_status(run, "failure", run->record->error);
+
   struct storec_txn *txn = storec_txn_new();
   char key[KEY_MAX];
   Model__Build record = *run->record; /* shares its texts */

@@ -10,10 +10,10 @@
 #include "orca-apiserver/deploy/rollback_checks.h"
 #include "orca-apiserver/deploy/rollout_verdicts.h"
 #include "orca-apiserver/deploy/secret_changes.h"
+#include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/team/team_policy.h"
 
-#define ACTOR DEPLOY_AUTOMATIC_ACTOR
 #define NOTE_MAX 4096u
 
 /* ---- decisions ---- */
@@ -130,7 +130,7 @@ static void return_children(const struct process_change *change, const Model__Se
 }
 
 static void follow_parent(struct record_writer *writer, const Model__Service *parent, uint64_t mod, struct storec_txn *txn) {
-  AUTO_PB Model__Deploy *record = deploy_new(writer, "rollback", ACTOR);
+  AUTO_PB Model__Deploy *record = deploy_new(writer, "rollback", AUTOMATIC_ROLLBACK_ACTOR);
   AUTO_FREE char *reason = xasprintf("it inherits from %s, which has failed", parent->name);
   const struct process_change change = {.writer = writer, .parent = process_parent_revision(writer->cache, parent), .record = record, .txn = txn};
 
@@ -144,7 +144,7 @@ static void follow_parent(struct record_writer *writer, const Model__Service *pa
 static void roll_back_group(const struct secret_edit *edit, const Model__Service *parent, uint64_t mod, const Model__Revision *to,
                             const char *failed) {
   struct record_writer *writer = edit->writer;
-  AUTO_PB Model__Deploy *record = deploy_new(writer, "rollback", ACTOR);
+  AUTO_PB Model__Deploy *record = deploy_new(writer, "rollback", AUTOMATIC_ROLLBACK_ACTOR);
   AUTO_PB Model__Service *service = api_copy_or_new(parent, &model__service__descriptor);
   PB_SET(service, revision, to->number);
   PB_SET(service, promoted_revision, to->number);
@@ -196,7 +196,7 @@ enum process_repair process_repair(struct record_writer *writer, const struct ke
     }
 
     if (before)
-      roll_back_group(&(struct secret_edit){writer, ring, ACTOR, txn}, parent, mod, before, child.revision->name);
+      roll_back_group(&(struct secret_edit){writer, ring, AUTOMATIC_ROLLBACK_ACTOR, txn}, parent, mod, before, child.revision->name);
     else
       follow_parent(writer, parent, mod, txn);
     return PROCESS_REPAIR_ADDED;

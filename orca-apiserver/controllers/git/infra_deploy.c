@@ -191,12 +191,11 @@ static int rehearse(struct infra_sync *s, const char *overwrite, struct err *err
   return s->rehearsal ? 0 : -1;
 }
 
-/* Returns PROJECT or PROJECT/NAME of a rollback that takes precedence over the deploy, or NULL. */
+/* Returns the name of a part whose rollback takes precedence over the deploy, or NULL. */
 static const char *find_rollback(const struct infra_sync *s) {
-  const char *blocked = s->whole ? NULL : push_find_blocked(git_state(s->ctx->cache, NULL));
-  if (blocked || !s->rollbacks_since_ms)
-    return blocked;
-  return push_find_rollback(s->ctx->cache, s->body, s->rollbacks_since_ms);
+  const Model__GitState *state = git_state(s->ctx->cache, NULL);
+  const char *blocked = s->whole ? NULL : push_find_blocked(state);
+  return blocked ? blocked : push_find_rollback(s->ctx->cache, state, s->rollbacks_since_ms);
 }
 
 void infra_advance_deploy(struct infra_sync *s) {
@@ -205,16 +204,14 @@ void infra_advance_deploy(struct infra_sync *s) {
     return;
   }
 
+  struct err err;
   const char *rolled_back = find_rollback(s);
   if (rolled_back) {
-    AUTO_FREE char *why =
-        xasprintf("this deploy could undo a rollback in project %.*s: push a revert or a fix, review `orcactl drift`, then run `orcactl git deploy`",
-                  (int)strcspn(rolled_back, "/"), rolled_back);
-    end_deploy(s, "failed", NULL, why);
+    push_refuse_for_rollback(rolled_back, &err);
+    end_deploy(s, "failed", NULL, err.msg);
     return;
   }
 
-  struct err err;
   const char *overwrite = s->whole ? "overwrite" : "overwrite=false";
   int rc;
   if (!*s->rehearsed && push_may_need_rehearsal(s->ctx->cache, s->body, NULL)) {

@@ -99,6 +99,15 @@ json_t *infra_fetch_request(struct infra_sync *s, const Model__GitRepo *repo, st
   return request;
 }
 
+/* Returns when the next deploy was requested. It includes an interrupted deploy and all queued pushes, unless `git deploy` overrides them. */
+static int64_t request_time_ms(const struct infra_sync *s, const Model__GitState *state) {
+  if (s->whole_asked)
+    return s->whole_asked_ms;
+
+  int64_t asked_ms = s->asked_ms ? s->asked_ms : controller_now_ms(s->ctx);
+  return git_deploying_master(state) && state->ms < asked_ms ? state->ms : asked_ms;
+}
+
 void infra_start_fetch(struct infra_sync *s) {
   struct err err;
   const Model__GitRepo *repo = git_repo(s->ctx->cache);
@@ -108,8 +117,10 @@ void infra_start_fetch(struct infra_sync *s) {
     infra_finish_drift(s, NULL, &err);
     return;
   }
-  if (!repo)
+  if (!repo) {
+    s->asked_ms = 0;
     return;
+  }
 
   const Model__GitState *state = git_state(s->ctx->cache, NULL);
   s->previous_ms = state ? state->ms : 0;
@@ -118,6 +129,8 @@ void infra_start_fetch(struct infra_sync *s) {
   s->fetch = request ? git_task_start(s->ctx->loop, request, infra_on_fetched, s, &err) : NULL;
   if (!s->drift) {
     s->whole = s->whole_asked;
+    s->rollbacks_since_ms = request_time_ms(s, state);
+    s->asked_ms = 0;
     json_object_update(s->included, s->requested);
     json_object_clear(s->requested);
     s->full = s->whole_asked = s->forget_host = false;

@@ -109,10 +109,6 @@ void infra_prepare_deploy(struct infra_sync *s, const json_t *answer) {
     s->checked = false;
     s->rehearsed[0] = 0;
     s->rehearsals = 0;
-    if (s->whole)
-      s->rollbacks_since_ms = s->whole_asked_ms;
-    else if (git_deploying_master(old) && old->ms != s->started_ms)
-      s->rollbacks_since_ms = old->ms;
     s->started_ms = state->ms;
     bool forced = json_is_true(json_object_get(answer, "forced"));
     snprintf(text, sizeof text, "the branch was force-pushed and no longer contains commit %.*s", INFRA_SHORT_COMMIT, old ? PB_STR(old->commit) : "");

@@ -49,9 +49,19 @@ void infra_abandon(struct infra_sync *s) {
   bool is_recent = controller_now_ms(s->ctx) - s->whole_asked_ms < DEPLOY_MAX_MS;
   s->whole_asked |= s->whole && is_recent && git_repo(s->ctx->cache);
   s->full |= s->whole_asked || json_object_size(s->requested) || json_object_size(s->included);
-  s->asked = s->again = true;
+  s->asked_ms = s->rollbacks_since_ms;
+  s->again = true;
   s->stays = false;
   infra_finish(s);
+}
+
+/* The rollback guard reads the record that this deploy has just stored. */
+static void deploy_when_cached(struct infra_sync *s) {
+  s->awaits_cache = s->ctx->cache->revision < s->controller.revision;
+  if (s->awaits_cache)
+    controller_run_in(&s->controller, SOON);
+  else
+    infra_advance_deploy(s);
 }
 
 static void on_stored(void *arg, bool succeeded, const struct err *err) {
@@ -62,9 +72,13 @@ static void on_stored(void *arg, bool succeeded, const struct err *err) {
     return;
   }
 
-  s->again |= err != NULL;
+  if (err) {
+    s->again = true;
+    s->asked_ms = s->rollbacks_since_ms;
+  }
+
   if (!err && s->body)
-    infra_advance_deploy(s);
+    deploy_when_cached(s);
   else
     infra_finish(s);
 }
@@ -86,17 +100,18 @@ static bool is_of_another(const struct infra_sync *s) {
   if (owner)
     return strcmp(owner, s->ctx->config->name) != 0;
 
-  return !s->asked && !controller_leads(s->ctx);
+  return !s->asked_ms && !controller_leads(s->ctx);
 }
 
 static void on_timer(void *arg) {
   struct infra_sync *s = arg;
   if (!s->ctx->store->is_connected(s->ctx->host)) {
     controller_run_in(&s->controller, STORE_AGAIN);
+  } else if (s->awaits_cache) {
+    deploy_when_cached(s);
   } else if (!s->busy && is_of_another(s)) {
-    controller_run_in(&s->controller, s->asked ? STORE_AGAIN : LOOK_AGAIN);
+    controller_run_in(&s->controller, s->asked_ms ? STORE_AGAIN : LOOK_AGAIN);
   } else if (!s->busy) {
-    s->asked = false;
     infra_start_fetch(s);
   }
 }
@@ -113,7 +128,9 @@ void infra_sync_now(const struct controller_set *set) {
   struct infra_sync *s = controllers_find(set, &git_controller);
   if (!s)
     return;
-  s->asked = true;
+
+  if (!s->asked_ms)
+    s->asked_ms = controller_now_ms(s->ctx);
   check_branch(s);
 }
 

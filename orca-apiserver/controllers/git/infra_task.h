@@ -36,10 +36,10 @@ struct infra_sync {
   char *hosts;          /* the git host's SSH keys, of the last fetch */
   uint8_t settings[32]; /* hash of [git] when it was used last */
 
+  int64_t asked_ms;           /* of the oldest waiting request by a push or a user; 0: none, so only the leader fetches */
   int64_t whole_asked_ms;     /* of the last `git deploy` */
-  int64_t rollbacks_since_ms; /* a later rollback takes precedence over the current deploy; 0: none does */
+  int64_t rollbacks_since_ms; /* a later rollback takes precedence over the current deploy */
 
-  bool asked;            /* by a push or a user: else only one master looks at the branch */
   bool whole_asked;      /* by `git deploy`: the next deploy also takes back what was changed by hand */
   bool whole;            /* the current one does */
   bool only_hashes;      /* the current fetch is for the hashes of the deployed commit, which an earlier release has not stored */
@@ -47,6 +47,7 @@ struct infra_sync {
   bool repeated;         /* it had been interrupted */
   bool stays;            /* its changes are in the cluster */
   bool may_have_changed; /* it may have changed the cluster, even if it failed */
+  bool awaits_cache;     /* its record is stored, but not in the cache yet */
   bool busy, again, full, forget_host;
 };
 

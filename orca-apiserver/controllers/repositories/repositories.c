@@ -20,8 +20,9 @@
 #define READING_MAX 3u /* leaves helpers free for builds and commit statuses */
 
 struct tracked {
-  struct sync *sync; /* NULL: none is running */
-  int64_t ended_at;  /* of the last one, by the loop's clock; 0: never */
+  struct sync *sync;    /* NULL: none is running */
+  int64_t ended_at;     /* of the last one, by the loop's clock; 0: never */
+  int64_t requested_ms; /* when the link's last request arrived; 0: before this master led */
 };
 
 struct repositories {
@@ -176,7 +177,7 @@ static void start_syncs(struct repositories *r, bool requested) {
     if (due == SYNC_NOT_DUE)
       continue;
 
-    tracked->sync = sync_start(&r->controller, link, due == SYNC_FORCED);
+    tracked->sync = sync_start(&r->controller, link, due == SYNC_FORCED, sync_request_time(link, tracked->requested_ms, controller_now_ms(r->ctx)));
     reading++;
   }
 }
@@ -281,11 +282,21 @@ static void on_stored(void *arg, bool succeeded, const struct err *err) {
     sync_stored(sync);
 }
 
+static void track_request(struct repositories *r, const Model__RepositoryLink *old, const Model__RepositoryLink *now) {
+  if (now->requested == old->requested)
+    return;
+
+  struct tracked *tracked = api_smap_record(&r->tracked, now->project, sizeof *tracked);
+  tracked->requested_ms = controller_now_ms(r->ctx);
+}
+
 static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
   struct repositories *r = arg;
   (void)key;
-  if (kind == API_REPOSITORIES && old && now && controller_leads(r->ctx))
+  if (kind == API_REPOSITORIES && old && now && controller_leads(r->ctx)) {
     queue_reports(r, (const void *)old, (const void *)now);
+    track_request(r, (const void *)old, (const void *)now);
+  }
 
   bool concerns_syncs = kind == API_BUILDS || kind == API_DEPLOYS || kind == API_SECRETS || kind == API_LEADER;
   concerns_syncs |= (kind == API_SERVICES || kind == API_JOBS) && !now;

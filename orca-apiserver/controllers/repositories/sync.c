@@ -33,6 +33,7 @@ struct sync {
   const struct controller_context *ctx;
   Model__RepositoryLink *link; /* as it was at the start */
   enum phase phase, after_commit;
+  int64_t requested_ms; /* a later rollback takes precedence over the deploy */
   bool overwrite;
   bool applies_secrets; /* settings may have come with secrets, and have not been deployed yet */
 
@@ -347,11 +348,12 @@ static int start_reading(struct sync *s, bool force, struct err *err) {
   return s->task ? 0 : -1;
 }
 
-struct sync *sync_start(struct controller *controller, const Model__RepositoryLink *link, bool force) {
+struct sync *sync_start(struct controller *controller, const Model__RepositoryLink *link, bool force, int64_t requested_ms) {
   struct sync *s = xcalloc(1, sizeof *s);
   s->controller = controller;
   s->ctx = controller->ctx;
   s->link = link_edit(link);
+  s->requested_ms = requested_ms;
   s->overwrite = link->overwrite > repository_status(link)->handled;
   s->applies_secrets = repository_has_new_settings(s->ctx->cache, link);
   s->notes = allocated(json_array());
@@ -466,12 +468,10 @@ static void choose_images(struct sync *s, Model__RepositoryLink *link, struct st
   s->build_service[0] = 0;
   s->build_number = 0;
 
-  const Model__Checkpoint *undo = sync_later_rollback(s->ctx->cache, s->link, json_text(s->answer, "commit"));
-  if (undo) {
+  if (sync_has_later_rollback(s->ctx->cache, s->link, json_text(s->answer, "commit"), s->requested_ms)) {
     end_with(s, MODEL__REPOSITORY_STATE__REPOSITORY_FAILED,
-             "the interrupted deploy was not repeated, because the data has since been rolled back to checkpoint %s: push a fix, or run `orcactl "
-             "repo sync -p %s` to deploy this commit",
-             undo->restored, link->project);
+             "this deploy could undo a rollback in project %s: push a fix, or run `orcactl repo sync -p %s` to deploy this commit", link->project,
+             link->project);
     return;
   }
 

@@ -18,7 +18,7 @@
 struct sync;
 
 /* force: deploy even the known commit. The controller's timer is set whenever the sync needs another step. */
-struct sync *sync_start(struct controller *controller, const Model__RepositoryLink *link, bool force);
+struct sync *sync_start(struct controller *controller, const Model__RepositoryLink *link, bool force, int64_t requested_ms);
 void sync_free(struct sync *sync); /* accepts NULL. A deploy that was sent continues while the link has its claim */
 
 /* Returns a transaction, whose success the caller reports with sync_stored(), or NULL. link, mod: the current record. */

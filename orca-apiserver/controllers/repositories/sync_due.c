@@ -4,7 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/state/checkpoints/checkpoint_records.h"
+#include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 #include "common/alloc.h"
 #include "common/cleanup.h"
@@ -36,21 +36,22 @@ enum sync_due sync_due(const struct api_cache *cache, const Model__RepositoryLin
   return is_unfinished || link->forced > status->handled ? SYNC_FORCED : SYNC_IF_NEW;
 }
 
-const Model__Checkpoint *sync_later_rollback(const struct api_cache *cache, const Model__RepositoryLink *link, const char *commit) {
+int64_t sync_request_time(const Model__RepositoryLink *link, int64_t seen_ms, int64_t now_ms) {
+  if (seen_ms && repository_is_requested(link))
+    return seen_ms;
+
+  /* The branch may have moved at any time since the interruption. */
   const Model__RepositoryStatus *status = repository_status(link);
-  if (!was_interrupted(status) || strcmp(PB_STR(status->commit), commit) != 0)
-    return NULL;
+  return was_interrupted(status) ? status->updated_ms : now_ms;
+}
 
-  struct api_records all = api_records_of_project(cache, API_CHECKPOINTS, link->project);
-  for (const Model__Checkpoint *undo; (undo = api_next(&all));) {
-    if (checkpoint_kind(undo) != CHECKPOINT_UNDO || undo->created_ms < status->updated_ms)
-      continue;
+bool sync_has_later_rollback(const struct api_cache *cache, const Model__RepositoryLink *link, const char *commit, int64_t requested_ms) {
+  const Model__RepositoryStatus *status = repository_status(link);
+  bool is_unfinished = was_interrupted(status) || has_received_secrets(cache, link->project, status);
+  if (is_unfinished && strcmp(PB_STR(status->commit), commit) == 0 && status->updated_ms < requested_ms)
+    requested_ms = status->updated_ms;
 
-    for (size_t i = 0; i < undo->n_members; i++)
-      if (repository_owns(link, undo->members[i]->name))
-        return undo;
-  }
-  return NULL;
+  return manual_rollback_since(cache, link->project, requested_ms);
 }
 
 bool sync_build_lost_node(const Model__Build *build, bool is_retry) {

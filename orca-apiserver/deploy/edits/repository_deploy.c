@@ -10,6 +10,7 @@
 #include "common/spec/spec_table.h"
 #include "common/string_match.h"
 #include "orca-apiserver/deploy/deploy_jobs.h"
+#include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/deploy/edits/deploy_edits.h"
 
@@ -24,6 +25,8 @@ int repository_deploy_guard(const struct api_request *request, const struct spec
   AUTO_FREE char *current = repository_claim(link);
   if (!*current || !claim || strcmp(claim, current) != 0)
     return err_set(err, ERR_CONFLICT, "the repository of %s was disconnected, or another of its deploys has started", project);
+  if (manual_rollback_since(&request->api->cache, project, link->status->updated_ms))
+    return err_set(err, ERR_CONFLICT, "this deploy could undo a rollback in project %s", project);
 
   for (size_t i = 0; !link->preview_of && i < set->service_count; i++)
     if (!repository_owns(link, set->services[i]->name))

@@ -5,6 +5,7 @@
 #include "orca-apiserver/access/operation_access.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
 #include "orca-apiserver/rehearsals/rehearsal.h"
+#include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
@@ -189,6 +190,10 @@ static int check_current(const struct deploy_request *d, const struct api_plan *
 
   char fingerprint[REHEARSAL_FINGERPRINT_MAX] = "";
   for (size_t i = 0; i < operation->n_projects; i++) {
+    if (manual_rollback_since(&d->request->api->cache, operation->projects[i], operation->created_ms))
+      return err_set(err, ERR_CONFLICT, "this deploy could undo a rollback in project %s that followed the start of %s: rehearse the deploy again",
+                     operation->projects[i], operation->id);
+
     AUTO(project_change_fini) struct project_change c = change_of(d, plan, operation->projects[i]);
     rehearsal_fingerprint(operation->rehearsal, &c.change.scope, fingerprint);
   }

@@ -30,6 +30,7 @@
 #include "orca-apiserver/deploy/secret_changes.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/git/git_state.h"
+#include "orca-apiserver/git/push_rollbacks.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/team/team_policy.h"
@@ -401,6 +402,11 @@ static int guard_push(const struct api_request *r, struct storec_txn *txn, struc
   const char *owner = git_deploying_master(state);
   if (!owner || strcmp(owner, r->api->config->name) != 0)
     return err_set(err, ERR_CONFLICT, "another master has taken over the deploy: run `orcactl git deploy` to retry");
+
+  /* A rollback can be stored after the controller's last check. */
+  const char *rolled_back = push_find_rollback(&r->api->cache, state, state->ms);
+  if (rolled_back)
+    return push_refuse_for_rollback(rolled_back, err);
 
   storec_if_mod_revision(txn, KEY_GIT, mod);
   return 0;

@@ -317,6 +317,61 @@ def test_a_commit_that_is_withdrawn_during_its_rehearsal_is_not_deployed(cluster
 
 
 @pytest.mark.long
+@pytest.mark.timeout(400)
+@pytest.mark.parametrize("source", ["infra", "application"])
+def test_a_push_does_not_undo_a_data_rollback_during_its_rehearsal(cluster, tmp_path, source):
+    def push(files):
+        commit = checkout.push(files)
+        c.ctl("webhooks", "test", c.api("GET", "/api/v1/webhooks").json()["webhooks"][0]["id"])
+        return commit
+
+    def outcome(commit):
+        def finished():
+            state = c.api("GET", "/api/v1/git" if infra else "/api/v1/projects/shop/repository").json()
+            result = state.get("result" if infra else "state")
+            return state.get("commit") == commit and result in ("deployed", "failed") and f"{result}: {state.get('message')}"
+        return wait_for(finished, 120, every=0.3)
+
+    def waiting_migration():
+        return next((one["Id"] for one in c.containers() if "orca-sandbox--" in one["Name"] and one["State"]["Running"]), None)
+
+    c, infra = cluster, source == "infra"
+    file = "services/shop/service.toml" if infra else "service.toml"
+    with GitHost() as host:
+        url = host.create("acme/shop")
+        settings = f'[cluster]\nname = "test"\n[git]\nrepo = "{url}"\n'
+        checkout = Checkout(host, "acme/shop", tmp_path / "shop")
+        first = checkout.push({file: app(), **({"cluster.toml": settings} if infra else {})})
+        if infra:
+            (c.infra / "cluster.toml").write_text(settings)
+            c.deploy("shop", app())
+            c.ctl("webhooks", "add", "--repo", "acme/shop", "--infra")
+        else:
+            c.ctl("repo", "connect", url, timeout=120)
+        assert outcome(first).startswith("deployed")
+        write(c, "row", name="app")
+        assert outcome(push({file: app(MIGRATES, "checkpoint = true")})).startswith("deployed")
+
+        # Only a rehearsal on the data from before the rollback waits.
+        script = f"while grep -q migrated /data/words && test ! -e /data/go; do sleep 1; done; sleep 1; {MIGRATES}"
+        pending = push({file: app(script, "rehearse = true")})
+        migration = wait_for(waiting_migration, 90, every=0.3)
+        c.ctl("pause", "shop/app")
+        c.ctl("rollback", "shop/app", "--with-data", "--yes", timeout=120)
+        docker("exec", migration, "sh", "-c", ": >/data/go")
+
+        assert outcome(pending).startswith("failed: this deploy could undo a rollback in project shop")
+        if infra:
+            assert "could undo a rollback" in outcome(push({"README": "unrelated"}))
+        c.ctl("resume", "shop/app")
+        wait_for(lambda: c.running("shop/app"), 60)
+        assert read(c, name="app") == "row"
+
+        c.ctl(*(["git", "deploy"] if infra else ["repo", "sync", "-p", "shop"]), timeout=200)
+        assert read(c, name="app") == "row\nmigrated"
+
+
+@pytest.mark.long
 def test_a_built_image_is_deployed_only_if_its_branch_confirms_it(cluster, tmp_path):
     def build(script, meanwhile):
         earlier = len(rehearsals(c))

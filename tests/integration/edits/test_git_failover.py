@@ -79,7 +79,8 @@ def test_a_takeover_from_a_hung_api_server_keeps_a_later_rollback(cluster, tmp_p
         repo.push(service_text({"VERSION": "third"}))
 
 
-def test_a_queued_git_deploy_keeps_a_later_rollback(cluster, tmp_path):
+@pytest.mark.parametrize("queued", ["command", "push"])
+def test_a_queued_git_deploy_keeps_a_later_rollback(cluster, tmp_path, queued):
     with GitHost() as host:
         repo = Repository(cluster, host, tmp_path / "repo")
         repo.push(service_text({"VERSION": "first"}))
@@ -87,7 +88,11 @@ def test_a_queued_git_deploy_keeps_a_later_rollback(cluster, tmp_path):
         cluster.ctl("webhooks", "test", repo.hook)
         wait_for(lambda: deployed_version(cluster) == "second", 60)
 
-        assert cluster.api("POST", "/api/v1/git/deploy").status < 300
+        if queued == "push":
+            commit = repo.checkout.push({"services/shop/service.toml": service_text({"VERSION": "third"})})
+            cluster.ctl("webhooks", "test", repo.hook)
+        else:
+            assert cluster.api("POST", "/api/v1/git/deploy").status < 300
         cluster.ctl("rollback", "shop/web")
         assert "could undo a rollback in project shop" in repo.wait(commit)["message"]
         assert deployed_version(cluster) == "first"

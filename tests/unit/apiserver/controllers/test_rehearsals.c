@@ -169,6 +169,29 @@ static void the_key_covers_dependencies_and_a_failed_image_is_not_repeated(void 
   assert_false(image_rehearsal_blocks(&w->api.cache, db, "app:3", tomorrow));
 }
 
+static void a_data_rollback_outdates_rehearsals_without_changing_a_revision(void **state) {
+  struct world *w = *state;
+  put_services(w, "shop", SERVICE("web") "depends_on = ['db']\ndeploy.rehearse = true\n");
+  assert_int_equal(post(w, "/api/v1/rehearsals", WEB("app:2"), NULL), 202);
+  AUTO_PB Model__Operation *passed = end_newest(w, REHEARSAL(PASSED));
+  assert_true(starts_for(w, "web"));
+  const Model__Operation *update = operation_newest(&w->api.cache, OPERATION_REHEARSAL);
+  assert_null(image_rehearsal_why_obsolete(&w->api.cache, update));
+
+  Model__Checkpoint undo = MODEL__CHECKPOINT__INIT;
+  undo.project = TEXT("shop");
+  undo.id = TEXT("b");
+  undo.restored = TEXT("a");
+  PB_SET(&undo, created_ms, update->created_ms + 1);
+  put(w, KEY_CHECKPOINTS "shop/b", &undo.base);
+  assert_non_null(image_rehearsal_why_obsolete(&w->api.cache, update));
+  assert_int_equal(post(w, "/api/v1/deploy", WEB("app:2"), passed->id), 409);
+
+  PB_SET(&undo, created_ms, passed->created_ms - 1);
+  put(w, KEY_CHECKPOINTS "shop/b", &undo.base);
+  assert_int_equal(post(w, "/api/v1/deploy", WEB("app:2"), passed->id), 200);
+}
+
 static void every_data_store_is_in_the_sandbox(void **state) {
   const char *const web[] = {"web", NULL};
   put_services(*state, "shop", "[[service]]\nname = 'sql'\nimage = 'postgres:17'\nvolumes = ['sql:/var/lib/postgresql/data']\n");
@@ -336,6 +359,7 @@ static void a_rollback_is_reported_until_a_push_includes_the_service(void **stat
 
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test_setup_teardown(a_data_rollback_outdates_rehearsals_without_changing_a_revision, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_rollback_is_reported_until_a_push_includes_the_service, setup, world_teardown),
       cmocka_unit_test_setup_teardown(sandboxes_start_in_order, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_newer_build_holds_the_image_and_then_decides, setup, world_teardown),

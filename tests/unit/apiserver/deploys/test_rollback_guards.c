@@ -1,5 +1,8 @@
-/* Rollbacks must not silently weaken masking or access restrictions. */
+/* Rollbacks must not silently weaken masking or access restrictions, and earlier deploys must not undo them. */
+#include "orca-apiserver/controllers/builds/build_end.h"
 #include "orca-apiserver/deploy/origins/reverted_masking.h"
+#include "orca-apiserver/git/push_rollbacks.h"
+#include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 #include "tests/unit/apiserver/deploys/checkpoint_world.h"
 
 #define MASKED(image, mask, more) "{'project':'shop','name':'web'," more "'image':'" image "','preview':{'mask':['" mask "']}}"
@@ -136,8 +139,61 @@ static void an_atomic_revert_reports_wider_access(void **state) {
   assert_true(entry->n_notes && strstr(entry->notes[0], "`proxy.allow` is replaced"));
 }
 
+static void a_rollback_by_a_token_named_orca_stops_earlier_pushes_and_builds(void **state) {
+  struct world *w = *state;
+  const struct api_cache *cache = &w->api.cache;
+  int64_t before_ms = api_now_ms(&w->api) - 1;
+  roll_out(w, APP("2"), COMPLETE);
+
+  struct storec_txn *txn = storec_txn_new();
+  AUTO_PB Model__Deploy *automatic = deploy_new(&w->api.writer, "rollback", AUTOMATIC_ROLLBACK_ACTOR);
+  deploy_add_service(automatic, cache, "rollback", service(w, "web"), NULL);
+  deploy_put(automatic, txn, NULL);
+  world_commit(w, txn, api_ignore_commit, NULL);
+  assert_false(manual_rollback_since(cache, "shop", before_ms));
+
+  put_token(w, "orca", "secret-orca", "admin", NULL, 0);
+  json_decref(answer_to(w, "POST", "/api/v1/services/web/rollback", "secret-orca", NULL, NULL, NULL, 200));
+
+  char *names[] = {TEXT("shop/web"), TEXT("bank/web")};
+  Model__GitState push = {.services = names, .n_services = 2, .unchanged = names};
+  assert_ptr_equal(push_find_rollback(cache, &push, before_ms), names[0]);
+  push.n_unchanged = 1;
+  assert_null(push_find_rollback(cache, &push, before_ms));
+
+  AUTO_PB Model__Build *build = pb_new(&model__build__descriptor);
+  build->project = xstrdup("shop");
+  build->service = xstrdup("web");
+  build->state = MODEL__BUILD_STATE__BUILD_SUCCEEDED;
+  build->created_ms = api_now_ms(&w->api);
+  assert_false(build_yield_to_rollback(cache, build));
+
+  build->created_ms = before_ms;
+  assert_true(build_yield_to_rollback(cache, build));
+  assert_int_equal(build->state, MODEL__BUILD_STATE__BUILD_FAILED);
+}
+
+static void a_data_rollback_counts_without_a_deploy_record(void **state) {
+  struct world *w = *state;
+  int64_t before_ms = api_now_ms(&w->api) - 1;
+  roll_out(w, APP("2"), COMPLETE);
+  start_rollback(w);
+  assert_true(manual_rollback_since(&w->api.cache, "shop", before_ms));
+  end_instance(w, "worker");
+  assert_true(advance(w)->irreversible);
+
+  struct storec_txn *txn = storec_txn_new();
+  deploys_forget_project(&w->api.cache, "shop", txn);
+  world_commit(w, txn, api_ignore_commit, NULL);
+  assert_true(manual_rollback_since(&w->api.cache, "shop", before_ms));
+  assert_false(manual_rollback_since(&w->api.cache, "shop", api_now_ms(&w->api)));
+  assert_false(manual_rollback_since(&w->api.cache, "bank", before_ms));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
+      SHOP_TEST(a_rollback_by_a_token_named_orca_stops_earlier_pushes_and_builds),
+      SHOP_TEST(a_data_rollback_counts_without_a_deploy_record),
       SHOP_TEST(rollbacks_without_data_do_not_weaken_masking),
       SHOP_TEST(reverted_masking_rules_are_distrusted_until_the_next_deploy),
       SHOP_TEST(only_a_user_accepts_rules_that_an_atomic_deploy_reverted),

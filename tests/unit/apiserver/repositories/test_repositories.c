@@ -85,19 +85,31 @@ static void an_interrupted_deploy_yields_to_a_later_data_rollback(void **state) 
   const Model__RepositoryLink link = link_with(&status);
   status.state = MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING;
   status.commit = TEXT("c1");
-  assert_null(sync_later_rollback(&w->api.cache, &link, "c1"));
-
-  status.services = &member.name;
-  status.n_services = 1;
-  assert_non_null(sync_later_rollback(&w->api.cache, &link, "c1"));
-  assert_null(sync_later_rollback(&w->api.cache, &link, "c2"));
+  assert_true(sync_has_later_rollback(&w->api.cache, &link, "c1", T0 + 1));
+  assert_false(sync_has_later_rollback(&w->api.cache, &link, "c2", T0 + 1));
+  assert_true(sync_has_later_rollback(&w->api.cache, &link, "c2", T0 - 1));
 
   status.state = MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
-  assert_null(sync_later_rollback(&w->api.cache, &link, "c1"));
+  assert_false(sync_has_later_rollback(&w->api.cache, &link, "c1", T0 + 1));
 
   status.state = MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING;
   status.updated_ms = T0 + 1;
-  assert_null(sync_later_rollback(&w->api.cache, &link, "c1"));
+  assert_false(sync_has_later_rollback(&w->api.cache, &link, "c1", T0 + 1));
+}
+
+static void a_queued_push_keeps_its_request_time(void **state) {
+  Model__RepositoryStatus status = MODEL__REPOSITORY_STATUS__INIT;
+  Model__RepositoryLink link = link_with(&status);
+  (void)state;
+
+  status.handled = link.requested;
+  assert_int_equal(sync_request_time(&link, T0, T0 + 1), T0 + 1);
+  link.requested++;
+  assert_int_equal(sync_request_time(&link, T0, T0 + 1), T0);
+
+  status.state = MODEL__REPOSITORY_STATE__REPOSITORY_BUILDING;
+  status.updated_ms = T0 - 1;
+  assert_int_equal(sync_request_time(&link, 0, T0 + 1), T0 - 1);
 }
 
 static void a_commit_waits_for_its_secrets(void **state) {
@@ -429,6 +441,7 @@ static void a_restored_cluster_deploys_only_on_request_until_it_has_its_data(voi
 
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test(a_queued_push_keeps_its_request_time),
       TEST(only_a_user_or_unfinished_work_deploys_a_known_commit),
       TEST(an_interrupted_deploy_yields_to_a_later_data_rollback),
       TEST(a_commit_waits_for_its_secrets),
