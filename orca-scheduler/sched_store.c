@@ -11,7 +11,7 @@
 #include "common/mutant.h"
 #include "common/spec/ids.h"
 #include "common/storec/storec.h"
-#include "orca-scheduler/link_watch.h"
+#include "orca-scheduler/election/link_watch.h"
 #include "orca-scheduler/sched_core.h"
 
 #define LEASE_NS (5 * NS_PER_SEC)

@@ -2,8 +2,8 @@
  *
  * It has its own mirror: a store older than 0.9.0 denies the scheduler these records, which must not stop scheduling during an upgrade.
  * Threads: the loop's. */
-#ifndef ORCA_SCHEDULER_LINK_WATCH_H
-#define ORCA_SCHEDULER_LINK_WATCH_H
+#ifndef ORCA_SCHEDULER_ELECTION_LINK_WATCH_H
+#define ORCA_SCHEDULER_ELECTION_LINK_WATCH_H
 
 #include <stdbool.h>
 

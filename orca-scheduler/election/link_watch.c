@@ -1,4 +1,4 @@
-#include "orca-scheduler/link_watch.h"
+#include "orca-scheduler/election/link_watch.h"
 
 #include <stdlib.h>
 #include <string.h>
