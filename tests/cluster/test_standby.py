@@ -1,6 +1,4 @@
 """docs/services/standby.md: an application with two SQLite databases and uploads goes on with its standby copy, whenever the power fails."""
-import concurrent.futures
-import contextlib
 import io
 import json
 import os
@@ -13,7 +11,6 @@ import time
 import pytest
 from machines import Machines
 from orca import docker, wait_for
-from systemd_node import CGROUPS
 
 pytestmark = pytest.mark.long
 IMAGE = f"orca-test/sqlite-app-{os.getpid()}:1"
@@ -92,7 +89,7 @@ def m():
             finally:
                 for node in (machines.n2, machines.n3):
                     if docker("inspect", "-f", "{{.State.Running}}", node.container).strip() == "true":
-                        cut_power(node)
+                        node.cut_power()
     finally:
         docker("rmi", "-f", IMAGE, check=False)
 
@@ -134,17 +131,6 @@ def hold_still(node, moment):
         node.sh(f"kill -CONT {pid}")
 
 
-def cut_power(node):
-    """With cgroup v1 a paused process dies only when it is thawed, and the machine's container waits for that."""
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        cut = pool.submit(node.cut_power)
-        while concurrent.futures.wait([cut], 2).not_done:
-            for state in CGROUPS.glob(f"freezer/orca-test/{node.container}/*/freezer.state"):
-                with contextlib.suppress(FileNotFoundError):
-                    state.write_text("THAWED")
-        cut.result()
-
-
 ACCIDENTS = ["at any time", "in a pass", "in the pause", "after the standby's node", "after the master"]
 
 
@@ -170,7 +156,7 @@ def test_the_application_goes_on_with_its_standby_copy(m, accident):
         time.sleep(int(number) / 5)
     else:
         hold_still(home, IN_A_PASS if when == "in a pass" else IN_A_PAUSE)
-    cut_power(home)
+    home.cut_power()
     if when.startswith("after"):
         (m.n1 if when == "after the master" else second).power_on()
 

@@ -1,6 +1,7 @@
 """A machine with systemd and Docker for a test: a container made of tests/cluster/node-image.
 
 ORCA_TEST_SYSTEM (debian13, debian12) and ORCA_TEST_FIREWALL (ufw, firewalld, none) choose for the machines whose test does not."""
+import concurrent.futures
 import contextlib
 import itertools
 import json
@@ -187,7 +188,17 @@ class SystemdNode(Machine):
 
     def cut_power(self):
         """Every process of the machine ends at once, and its address answers nobody."""
-        host_docker("kill", self.container)
+        self.kill_with("kill")
+
+    def kill_with(self, *docker_words, check=True):
+        """With cgroup v1, a paused process dies only when it is thawed, and the machine's container waits for that."""
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            kill = pool.submit(host_docker, *docker_words, self.container, check=check)
+            while concurrent.futures.wait([kill], 2).not_done:
+                for state in CGROUPS.glob(f"freezer/orca-test/{self.container}/*/freezer.state"):
+                    with contextlib.suppress(FileNotFoundError):
+                        state.write_text("THAWED")
+            kill.result()
 
     def is_off(self):
         """Commands fail a moment earlier, while power_on() would still do nothing."""
@@ -207,7 +218,7 @@ class SystemdNode(Machine):
             self.remove()
 
     def remove(self):
-        host_docker("rm", "-fv", self.container, check=False)
+        self.kill_with("rm", "-fv", check=False)
         for groups in CGROUPS.glob(f"*/orca-test/{self.container}"):
             for group, _, _ in os.walk(groups, topdown=False):
                 with contextlib.suppress(OSError):  # a process that is still ending holds it; an empty group costs nothing
