@@ -2,6 +2,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 
 /* inputs: NULL unless it is for a deploy to come. */
@@ -41,7 +42,9 @@ uint64_t build_request(struct record_writer *writer, const char *project, const 
             "%s/%s has no repository to build, or is stopped: set [service.build] repo, or build local files with `orcactl deploy`", project, name);
     return 0;
   }
-  if (last && last->state == MODEL__BUILD_STATE__BUILD_QUEUED && !*PB_STR(last->commit) && !*PB_STR(last->master))
+
+  bool is_queued = last && last->state == MODEL__BUILD_STATE__BUILD_QUEUED && !*PB_STR(last->commit) && !*PB_STR(last->master);
+  if (is_queued && !manual_rollback_since(writer->cache, project, name, last->created_ms))
     return last->number; /* it fetches the newest commit */
   return add(writer, spec, by, NULL, NULL, txn);
 }

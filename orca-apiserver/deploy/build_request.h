@@ -4,6 +4,8 @@
 
 #include "orca-apiserver/state/record_writer.h"
 
+#define BUILD_MASTER_LOST "the master coordinating the build became unreachable" /* Build.error; another request may succeed */
+
 /* Adds a build of the repository of a service or job to txn, unless one waits already. Returns its number; 0: err. by: for the history. */
 uint64_t build_request(struct record_writer *writer, const char *project, const char *name, const char *by, struct storec_txn *txn, struct err *err);
 /* The same for files that `master` has got: builds_take() then gives them to the build. */

@@ -10,6 +10,7 @@
 #include "common/json.h"
 #include "common/spec/pairs.h"
 #include "common/spec/spec_table.h"
+#include "common/string_match.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/push_revisions.h"
 #include "orca-apiserver/state/records.h"
@@ -100,6 +101,10 @@ void push_remember(Model__GitState *state, json_t *hashes) {
   }
 }
 
+bool push_is_blocked(const Model__Pair *part) {
+  return starts_with(PB_STR(part->value), PUSH_HASH_BLOCKED);
+}
+
 void push_forget_changed(Model__GitState *state, const json_t *hashes) {
   for (size_t i = 0; i < state->n_services; i++)
     if (!pairs_find(state->deployed, state->n_deployed, state->services[i]))
@@ -107,7 +112,7 @@ void push_forget_changed(Model__GitState *state, const json_t *hashes) {
 
   for (size_t i = 0; i < state->n_deployed; i++) {
     Model__Pair *part = state->deployed[i];
-    if (push_is_revision(part) || strcmp(PB_STR(part->value), PUSH_HASH_BLOCKED) == 0)
+    if (push_is_revision(part) || push_is_blocked(part))
       continue;
 
     bool is_same = strcmp(json_text(hashes, PB_STR(part->key)), PB_STR(part->value)) == 0;

@@ -4,12 +4,15 @@
 #define ORCA_APISERVER_PUSH_CHANGES_H
 
 #include <jansson.h>
+#include <stdbool.h>
 
 #include "proto/model.pb-c.h"
 
 /* Placeholders for a hash in GitState.deployed. They never equal a real hash. */
 #define PUSH_HASH_UNKNOWN "unknown" /* an unfinished deploy may have changed the part */
-#define PUSH_HASH_BLOCKED "blocked" /* its project was also rolled back, so pushes fail until `orcactl git deploy` */
+#define PUSH_HASH_BLOCKED "blocked" /* its change could undo a rollback. Followed by a space and the hash of that change, if known */
+
+bool push_is_blocked(const Model__Pair *part);
 
 /* Returns an object with the hash of each part. deploy: the body of POST /deploy; encrypted: PROJECT → text, or NULL. */
 json_t *push_hashes(const json_t *deploy, const json_t *encrypted);

@@ -5,13 +5,17 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/json.h"
+#include "common/spec/pairs.h"
+#include "common/spec/spec_table.h"
 #include "orca-apiserver/git/push_changes.h"
 #include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 #include "orca-apiserver/state/records.h"
 
 static bool has_rollback(const struct api_cache *cache, const char *part, int64_t since_ms) {
   AUTO_FREE char *project = xstrndup(part, strcspn(part, "/"));
-  return manual_rollback_since(cache, project, since_ms);
+  const char *slash = strchr(part, '/');
+  return slash && manual_rollback_since(cache, project, slash + 1, since_ms);
 }
 
 const char *push_find_rollback(const struct api_cache *cache, const Model__GitState *state, int64_t since_ms) {
@@ -23,21 +27,66 @@ const char *push_find_rollback(const struct api_cache *cache, const Model__GitSt
 
 int push_refuse_for_rollback(const char *part, struct err *err) {
   return err_set(err, ERR_CONFLICT,
-                 "this deploy could undo a rollback in project %.*s: push a revert or a fix, review `orcactl drift`, then run `orcactl git deploy`",
-                 (int)strcspn(part, "/"), part);
+                 "this deploy could undo a rollback in project %.*s: push a change to %s, or review `orcactl drift` and run `orcactl git deploy`",
+                 (int)strcspn(part, "/"), part, part);
 }
 
-void push_block_rolled_back(const struct api_cache *cache, Model__GitState *state, int64_t since_ms) {
+/* A part that the commit removes has an empty hash. */
+static char *block_for(const json_t *hashes, const Model__Pair *part) {
+  return hashes ? xasprintf(PUSH_HASH_BLOCKED " %s", json_text(hashes, part->key)) : xstrdup(PUSH_HASH_BLOCKED);
+}
+
+void push_block_rolled_back(const struct api_cache *cache, Model__GitState *state, const json_t *hashes, int64_t since_ms) {
   for (size_t i = 0; i < state->n_deployed; i++) {
     Model__Pair *part = state->deployed[i];
-    if (strcmp(PB_STR(part->value), PUSH_HASH_UNKNOWN) == 0 && has_rollback(cache, part->key, since_ms))
-      api_set_text(&part->value, PUSH_HASH_BLOCKED);
+    bool is_changed = strcmp(PB_STR(part->value), PUSH_HASH_UNKNOWN) == 0 && !names_contain(state->unchanged, state->n_unchanged, part->key);
+    if (!is_changed || !has_rollback(cache, part->key, since_ms))
+      continue;
+
+    AUTO_FREE char *block = block_for(hashes, part);
+    api_set_text(&part->value, block);
   }
+}
+
+void push_lift_blocks(Model__GitState *state, const json_t *hashes) {
+  for (size_t i = 0; i < state->n_deployed; i++) {
+    Model__Pair *part = state->deployed[i];
+    if (!push_is_blocked(part))
+      continue;
+
+    AUTO_FREE char *block = block_for(hashes, part);
+    bool stays = strcmp(part->value, PUSH_HASH_BLOCKED) == 0 || strcmp(part->value, block) == 0;
+    api_set_text(&part->value, stays ? block : PUSH_HASH_UNKNOWN);
+  }
+}
+
+bool push_project_is_blocked(const Model__GitState *state, const char *part) {
+  size_t length = strcspn(part, "/");
+
+  for (size_t i = 0; i < state->n_deployed; i++) {
+    const Model__Pair *other = state->deployed[i];
+    if (push_is_blocked(other) && strncmp(other->key, part, length) == 0 && other->key[length] == '/')
+      return true;
+  }
+  return false;
+}
+
+void push_keep_blocked_projects(Model__GitState *state, json_t *hashes) {
+  const char *name;
+  json_t *hash;
+  json_object_foreach(hashes, name, hash) {
+    if (push_project_is_blocked(state, name) && !pairs_find(state->deployed, state->n_deployed, name))
+      spec_pairs_add(&state->base, "deployed", name, PUSH_HASH_UNKNOWN);
+  }
+
+  for (size_t i = 0; i < state->n_deployed; i++)
+    if (push_project_is_blocked(state, state->deployed[i]->key))
+      json_object_set_new(hashes, state->deployed[i]->key, json_string(PB_STR(state->deployed[i]->value)));
 }
 
 const char *push_find_blocked(const Model__GitState *state) {
   for (size_t i = 0; state && i < state->n_deployed; i++)
-    if (strcmp(PB_STR(state->deployed[i]->value), PUSH_HASH_BLOCKED) == 0)
+    if (push_is_blocked(state->deployed[i]))
       return state->deployed[i]->key;
   return NULL;
 }

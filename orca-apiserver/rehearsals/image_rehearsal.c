@@ -177,7 +177,7 @@ const char *image_rehearsal_why_obsolete(const struct api_cache *cache, const Mo
   const Model__Revision *current = replaced_revision(cache, operation);
   if (!current || (service && (service->leaving || service->created_ms != update->service_created_ms)))
     return "the service was removed";
-  if (manual_rollback_since(cache, current->project, operation->created_ms))
+  if (manual_rollback_since(cache, current->project, current->name, operation->created_ms))
     return "the image could undo a rollback in its project";
   if (service && service->stopped && !current->spec->build)
     return "the service was stopped";

@@ -5,8 +5,7 @@
 #include <jansson.h>
 
 #include "orca-apiserver/state/cache.h"
-
-#define REMEDIATION_ACTOR "[assistant]" /* in events and the audit log; no token can have this name */
+#include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 
 /* Whether the tool ("restart", "scale", "rollback") is allowed for this alert now, and the budget has room. */
 bool remediation_allows(const struct api_cache *cache, const Model__Alert *alert, const char *tool, int64_t now_ms);

@@ -5,6 +5,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 
@@ -12,7 +13,7 @@
 
 bool build_yield_to_rollback(const struct api_cache *cache, Model__Build *build) {
   bool rolls_out = build->state == MODEL__BUILD_STATE__BUILD_SUCCEEDED && !*PB_STR(build->sources);
-  if (!rolls_out || !manual_rollback_since(cache, build->project, build->created_ms))
+  if (!rolls_out || !manual_rollback_since(cache, build->project, build->service, build->created_ms))
     return false;
 
   AUTO_FREE char *error = xasprintf("its image could undo a rollback in project %s: push a fix, or run `orcactl build %s/%s` to deploy it anyway",
@@ -21,6 +22,16 @@ bool build_yield_to_rollback(const struct api_cache *cache, Model__Build *build)
   api_set_text(&build->error, error);
   api_set_text(&build->image, "");
   return true;
+}
+
+bool build_is_revoked(const Model__Build *stored, const Model__Build *own) {
+  if (!stored)
+    return true;
+  if (stored->state != MODEL__BUILD_STATE__BUILD_FAILED)
+    return false;
+
+  /* A canceled run still stores its last output. */
+  return own->state != MODEL__BUILD_STATE__BUILD_FAILED || strcmp(PB_STR(stored->error), BUILD_MASTER_LOST) == 0;
 }
 
 /* The last build of an image that is in use says which sources it has. */

@@ -4,6 +4,9 @@
 
 #include "orca-apiserver/state/record_writer.h"
 
+/* Returns whether another writer has failed or deleted the build, so that its run must store nothing more. stored may be NULL. */
+bool build_is_revoked(const Model__Build *stored, const Model__Build *own);
+
 /* Marks a successful build as failed if rolling out its image could undo a later rollback. Returns whether it did. */
 bool build_yield_to_rollback(const struct api_cache *cache, Model__Build *build);
 

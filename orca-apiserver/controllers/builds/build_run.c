@@ -62,6 +62,7 @@ struct build_run {
   uint64_t session;
   struct buf output; /* the newest of it */
   uint64_t written;
+  uint64_t revision;       /* of its last write, which may not be in the cache yet */
   struct loop_timer timer; /* stores what has changed */
   bool changed, storing, closing;
   bool new;           /* the record is not stored yet */
@@ -156,7 +157,8 @@ static void change(struct build_run *run) {
 
 static void on_stored(void *arg, bool succeeded, uint64_t revision, const struct err *err) {
   struct build_run *run = arg;
-  (void)revision;
+  if (succeeded && !err)
+    run->revision = revision;
   run->storing = false;
   if (run->closing) {
     run_free(run);
@@ -225,6 +227,15 @@ static void add_end(struct build_run *run, struct storec_txn *txn) {
 static void on_timer(void *arg) {
   struct build_run *run = arg;
   const struct controller_context *ctx = run->ctx;
+  uint64_t mod = run->revision;
+  bool is_cached = !run->new && ctx->cache->revision >= run->revision;
+  if (is_cached && build_is_revoked(api_build_get(ctx->cache, run->project, run->name, run->record->number, &mod), run->record)) {
+    if (run->record->state != MODEL__BUILD_STATE__BUILD_FAILED)
+      report_status(run, "failure", "the build was canceled");
+    end_run(run);
+    return;
+  }
+
   if (!run->skipped && build_yield_to_rollback(ctx->cache, run->record))
     report_status(run, "failure", run->record->error);
 
@@ -236,9 +247,7 @@ static void on_timer(void *arg) {
   PB_SET(&record, output, output);
   PB_SET(&record, written, run->written);
   key_numbered(key, KEY_BUILDS, run->project, run->name, record.number);
-  if (run->new)
-    storec_if_mod_revision(txn, key, 0);
-  storec_put_message(txn, key, &record.base, 0);
+  api_put_at(txn, key, mod, &record.base);
   if (run->stage == OVER)
     add_end(run, txn);
   run->changed = false;
@@ -324,6 +333,7 @@ static void on_fetched(void *arg, json_t *answer, const struct err *err) {
   }
   if (!run->record && *json_text(answer, "commit") && spec) { /* a commit that nobody has announced */
     run->record = build_record_new(run->ctx->cache, spec, "git", controller_now_ms(run->ctx));
+    api_set_text(&run->record->master, run->ctx->config->name);
     run->new = true;
   }
   if (run->record && !run->spec) { /* else the record already has its commit */

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -11,6 +12,7 @@
 #include "orca-apiserver/controllers/builds/build_run.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/build_request.h"
+#include "orca-apiserver/gateway/node_links.h"
 #include "orca-apiserver/state/build_records.h"
 
 #define SOON (20 * NS_PER_MS)
@@ -18,12 +20,15 @@
 #define LOOK_EVERY_S 300                    /* at a branch whose pushes no webhook announces */
 #define RUNS_MAX 8u                         /* their files are on disk until a node has them */
 #define LOST_MS (INT64_C(24) * 3600 * 1000) /* the longest timeout */
+#define UNLINKED_MAX (60 * NS_PER_SEC)      /* then a master without node links counts as lost */
+#define RESTARTED "the master coordinating the build was restarted"
 
 struct builds {
   struct controller controller;
   const struct controller_context *ctx;
   struct build_runs runs;
-  struct api_smap looked; /* PROJECT/NAME → when its branch was looked at, in seconds of the loop's clock */
+  struct api_smap looked;   /* PROJECT/NAME → when its branch was looked at, in seconds of the loop's clock */
+  struct api_smap unlinked; /* master of an open build → int64_t: when it counts as lost, by the loop's clock */
 };
 
 /* ---- one round ---- */
@@ -50,24 +55,47 @@ static void use_free_nodes(struct builds *b) {
   }
 }
 
-/* Of a master that was restarted, or has gone: its files went with it. */
-static bool is_lost(const struct builds *b, const Model__Build *build) {
-  const char *master = PB_STR(build->master);
-  bool own = strcmp(master, b->ctx->config->name) == 0 && build->created_ms < b->ctx->started_ms;
-  return *master && !api_build_is_over(build) && !build_runs_has(&b->runs, build->project, build->service, build->number) &&
-         (own || (controller_leads(b->ctx) && controller_now_ms(b->ctx) - build->created_ms > LOST_MS));
+static void track_unlinked_masters(struct builds *b) {
+  const struct api_cache *cache = b->ctx->cache;
+  struct api_records all = api_records(cache, API_BUILDS);
+  struct api_smap unlinked = {0};
+
+  for (const Model__Build *build; (build = api_next(&all));) {
+    const char *master = PB_STR(build->master);
+    if (!*master || api_build_is_over(build) || node_links_has_master(cache, master))
+      continue;
+
+    const int64_t *known = api_smap_get(&b->unlinked, master);
+    int64_t *deadline = api_smap_record(&unlinked, master, sizeof *deadline);
+    *deadline = known ? *known : loop_now(b->ctx->loop) + UNLINKED_MAX;
+  }
+
+  api_smap_clear(&b->unlinked, free);
+  b->unlinked = unlinked;
 }
 
-/* Changes the record with this master's name in it, or as failed. */
-static bool put_record(struct builds *b, const struct api_smap_entry *entry, bool lost) {
+/* Returns the error for an open build whose files were lost with its master, or NULL. */
+static const char *why_lost(const struct builds *b, const Model__Build *build) {
+  const char *master = PB_STR(build->master);
+  if (!*master || api_build_is_over(build) || build_runs_has(&b->runs, build->project, build->service, build->number))
+    return NULL;
+  if (strcmp(master, b->ctx->config->name) == 0 && build->created_ms < b->ctx->started_ms)
+    return RESTARTED;
+
+  const int64_t *deadline = api_smap_get(&b->unlinked, master);
+  bool is_overdue = (deadline && loop_now(b->ctx->loop) >= *deadline) || controller_now_ms(b->ctx) - build->created_ms > LOST_MS;
+  return is_overdue && controller_leads(b->ctx) ? BUILD_MASTER_LOST : NULL;
+}
+
+/* Stores the record with this master's name in it, and as failed unless `why` is NULL. */
+static bool put_record(struct builds *b, const struct api_smap_entry *entry, const char *why) {
   Model__Build record = *API_MSG(entry, Model__Build); /* shares its texts */
-  char why[] = "the master coordinating the build was restarted";
   struct storec_txn *txn = storec_txn_new();
   record.master = b->ctx->config->name;
-  if (lost) {
+  if (why) {
     PB_SET(&record, state, MODEL__BUILD_STATE__BUILD_FAILED);
     PB_SET(&record, ended_ms, controller_now_ms(b->ctx));
-    record.error = why;
+    record.error = PB_BORROW(why);
     writer_service_event(b->ctx->writer, txn, NULL, "build.failed", record.project, record.service, "build %" PRIu64 ": %s", record.number, why);
   }
   api_put_at(txn, entry->key, ((const struct api_object *)entry->value)->mod, &record.base);
@@ -85,7 +113,7 @@ static bool take_record(struct builds *b, const struct api_smap_entry *entry) {
 
   /* The run starts before the record is stored. That write may have failed, or may not be in the cache yet. */
   if (build_runs_has(&b->runs, build->project, build->service, build->number))
-    return put_record(b, entry, false);
+    return put_record(b, entry, NULL);
   if (build_runs_count(&b->runs, spec) >= RUNS_MAX)
     return false;
 
@@ -95,9 +123,9 @@ static bool take_record(struct builds *b, const struct api_smap_entry *entry) {
     if (spec && err.code == ERR_BUSY)
       return false; /* it stays queued */
     log_warn("failed to start a build", "project", build->project, "service", build->service, "error", spec ? err.msg : "the service was removed");
-    return put_record(b, entry, true);
+    return put_record(b, entry, RESTARTED);
   }
-  return put_record(b, entry, false);
+  return put_record(b, entry, NULL);
 }
 
 static bool look_due(struct builds *b, const Model__ServiceSpec *s) {
@@ -149,9 +177,14 @@ static void on_timer(void *arg) {
     controller_run_within(&b->controller, EVERY);
     return;
   }
-  for (size_t i = 0; i < count; i++)
-    if (is_lost(b, API_MSG(&all[i], Model__Build)) ? put_record(b, &all[i], true) : take_record(b, &all[i]))
+
+  track_unlinked_masters(b);
+  for (size_t i = 0; i < count; i++) {
+    const char *why = why_lost(b, API_MSG(&all[i], Model__Build));
+    if (why ? put_record(b, &all[i], why) : take_record(b, &all[i]))
       return; /* the end of the transaction sets the timer */
+  }
+
   build_runs_follow_prerequisites(&b->runs);
   use_free_nodes(b);
   if (!look_at_all(b))
@@ -200,17 +233,23 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
   (void)key;
   (void)old;
 
-  /* This cannot wait for the timer: the run's next progress report would overwrite the record. */
   if (build && build->state == MODEL__BUILD_STATE__BUILD_FAILED)
     build_runs_cancel(&b->runs, build);
   if (kind == API_SERVICES || kind == API_JOBS || kind == API_REVISIONS || kind == API_BUILDS)
     run_soon(arg);
 }
 
+/* After an outage of the store, the other masters need time to publish their links again. */
+static void on_synced(void *arg) {
+  struct builds *b = arg;
+  api_smap_clear(&b->unlinked, free);
+}
+
 static void stop(void *arg) {
   struct builds *b = arg;
   build_runs_close(&b->runs);
   api_smap_clear(&b->looked, NULL);
+  api_smap_clear(&b->unlinked, free);
 }
 
 static void start(void *arg) {
@@ -226,6 +265,7 @@ const struct controller_ops builds_controller = {
     .run = on_timer,
     .stop = stop,
     .changed = on_changed,
+    .synced = on_synced,
     .after_commit = SOON,
     .after_error = EVERY,
 };

@@ -38,6 +38,17 @@ static bool is_refusal(int status) {
   return status >= 400 && status < 500;
 }
 
+static bool has_omitted_project(const struct infra_sync *s, char why[400]) {
+  const char *blocked = s->omits_blocked ? push_find_blocked(git_state(s->ctx->cache, NULL)) : NULL;
+  if (!blocked)
+    return false;
+
+  struct err err;
+  push_refuse_for_rollback(blocked, &err);
+  text_format_elided(why, 400, "%s; projects without a rollback were deployed", err.msg);
+  return true;
+}
+
 static void on_deployed(void *arg, int status, const json_t *answer) {
   struct infra_sync *s = arg;
   if (status == 409 && *s->rehearsed && s->rehearsals < REHEARSALS_MAX) {
@@ -48,12 +59,13 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
   }
 
   s->may_have_changed |= !is_refusal(status);
+  s->yields = status == 409 || status >= 500;
 
   char why[400] = "";
   bool ok = status < 400 && json_flag(answer, "ok");
   if (!ok)
     push_explain_failure(status, answer, why);
-  ok = ok && !push_has_earlier_failure(s->ctx->cache, why);
+  ok = ok && !has_omitted_project(s, why) && !push_has_earlier_failure(s->ctx->cache, s->hashes, why);
   /* A refused deploy has changed nothing. One that was repeated after an interruption has no record of its own, which would say `returned`. */
   s->stays =
       status < 400 && !json_flag(answer, "returned") && !push_has_returned_service(answer) && !(s->atomic && s->repeated && !json_flag(answer, "ok"));
@@ -123,9 +135,14 @@ static void replace_commit(struct infra_sync *s, json_t *answer) {
   json_decref(TAKE(s->names));
   json_object_update(s->included, s->consumed);
 
+  s->yields = push_find_rollback(s->ctx->cache, git_state(s->ctx->cache, NULL), s->rollbacks_since_ms) != NULL;
+  s->whole &= !s->yields;
+
   bool repeated = s->repeated; /* the dropped commit does not count as an interrupted deploy */
   infra_on_fetched(s, answer, NULL);
   s->repeated = repeated;
+  if (!s->whole)
+    s->rollbacks_since_ms = s->asked_ms ? s->asked_ms : controller_now_ms(s->ctx);
 }
 
 static void on_head(void *arg, json_t *answer, const struct err *err) {
@@ -159,7 +176,6 @@ static void check_head(struct infra_sync *s) {
 
 static void on_rehearsed(void *arg, const char *parameter, int status, const char *error) {
   struct infra_sync *s = arg;
-  (void)status;
   push_rehearsal_free(TAKE(s->rehearsal));
 
   if (is_abandoned(s)) {
@@ -168,6 +184,7 @@ static void on_rehearsed(void *arg, const char *parameter, int status, const cha
   }
   if (error) {
     s->stays = false;
+    s->yields = status == 409;
     end_deploy(s, "failed", NULL, error);
     return;
   }
@@ -194,7 +211,7 @@ static int rehearse(struct infra_sync *s, const char *overwrite, struct err *err
 /* Returns the name of a part whose rollback takes precedence over the deploy, or NULL. */
 static const char *find_rollback(const struct infra_sync *s) {
   const Model__GitState *state = git_state(s->ctx->cache, NULL);
-  const char *blocked = s->whole ? NULL : push_find_blocked(state);
+  const char *blocked = s->whole || s->omits_blocked ? NULL : push_find_blocked(state);
   return blocked ? blocked : push_find_rollback(s->ctx->cache, state, s->rollbacks_since_ms);
 }
 
@@ -207,6 +224,7 @@ void infra_advance_deploy(struct infra_sync *s) {
   struct err err;
   const char *rolled_back = find_rollback(s);
   if (rolled_back) {
+    s->yields = true;
     push_refuse_for_rollback(rolled_back, &err);
     end_deploy(s, "failed", NULL, err.msg);
     return;

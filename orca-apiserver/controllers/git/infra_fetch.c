@@ -13,6 +13,7 @@
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/git/push_changes.h"
+#include "orca-apiserver/git/push_rollbacks.h"
 #include "orca-apiserver/git/registry_login.h"
 #include "orca-apiserver/state/records.h"
 
@@ -20,6 +21,9 @@
 
 /* Records a fetch that failed or found nothing to deploy. Skips the write if the record is unchanged. */
 static void store_fetch(struct infra_sync *s, const char *error) {
+  if (*error)
+    infra_requeue(s, s->serving_ms);
+
   const Model__GitState *old = git_state(s->ctx->cache, NULL);
   bool same_hosts = !s->hosts || (old && strcmp(PB_STR(old->known_hosts), s->hosts) == 0);
   if (same_hosts && strcmp(old ? PB_STR(old->fetch_error) : "", error) == 0) {
@@ -99,13 +103,19 @@ json_t *infra_fetch_request(struct infra_sync *s, const Model__GitRepo *repo, st
   return request;
 }
 
-/* Returns when the next deploy was requested. It includes an interrupted deploy and all queued pushes, unless `git deploy` overrides them. */
-static int64_t request_time_ms(const struct infra_sync *s, const Model__GitState *state) {
-  if (s->whole_asked)
-    return s->whole_asked_ms;
+/* A queued `git deploy` that a rollback has overtaken must not fail a later push with it. */
+static bool deploys_whole(const struct infra_sync *s, const Model__GitState *state) {
+  return s->whole_asked && !(s->asked_ms > s->whole_asked_ms && push_find_rollback(s->ctx->cache, state, s->whole_asked_ms));
+}
 
-  int64_t asked_ms = s->asked_ms ? s->asked_ms : controller_now_ms(s->ctx);
-  return git_deploying_master(state) && state->ms < asked_ms ? state->ms : asked_ms;
+static int64_t request_time_ms(const struct infra_sync *s, const Model__GitState *state) {
+  if (s->whole)
+    return s->whole_asked_ms;
+  if (s->asked_ms)
+    return s->asked_ms;
+
+  /* The master of an interrupted deploy may have had queued pushes. */
+  return git_deploying_master(state) ? state->ms : controller_now_ms(s->ctx);
 }
 
 void infra_start_fetch(struct infra_sync *s) {
@@ -119,6 +129,7 @@ void infra_start_fetch(struct infra_sync *s) {
   }
   if (!repo) {
     s->asked_ms = 0;
+    s->asked = false;
     return;
   }
 
@@ -128,9 +139,11 @@ void infra_start_fetch(struct infra_sync *s) {
   json_t *request = infra_fetch_request(s, repo, &err);
   s->fetch = request ? git_task_start(s->ctx->loop, request, infra_on_fetched, s, &err) : NULL;
   if (!s->drift) {
-    s->whole = s->whole_asked;
+    s->whole = deploys_whole(s, state);
+    s->serving_ms = s->asked_ms;
     s->rollbacks_since_ms = request_time_ms(s, state);
     s->asked_ms = 0;
+    s->asked = false;
     json_object_update(s->included, s->requested);
     json_object_clear(s->requested);
     s->full = s->whole_asked = s->forget_host = false;

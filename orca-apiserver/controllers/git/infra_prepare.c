@@ -12,6 +12,7 @@
 #include "orca-apiserver/deploy/renamed_volumes.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/push_changes.h"
+#include "orca-apiserver/git/push_rollbacks.h"
 #include "orca-apiserver/state/commands/command_runs.h"
 #include "orca-apiserver/state/records.h"
 
@@ -68,6 +69,42 @@ static bool has_new_sync(const struct api_cache *cache, const json_t *body) {
   return spec_set_from_json(commands, &set, &faults) == 0 && command_sync_is_due(cache, set.commands);
 }
 
+/* Returns the services that stay although the commit has no spec for them: those of inactive Compose profiles. */
+static json_t *inactive_names(const struct infra_sync *s) {
+  json_t *inactive = allocated(json_array());
+  json_each(name, s->names) {
+    if (!json_object_get(s->hashes, json_as_text(name)))
+      json_array_append_new(inactive, json_string(json_as_text(name)));
+  }
+  return inactive;
+}
+
+/* Atomic deploys, commands and web UI commits may depend on the blocked projects. */
+static bool can_deploy_partly(const struct infra_sync *s) {
+  return !s->whole && !s->atomic && !json_object_get(s->body, "commands") && !json_object_size(s->included);
+}
+
+/* kept: gets the services whose removal has to wait. */
+static void omit_blocked_projects(struct infra_sync *s, Model__GitState *state, const json_t *removed, json_t *kept) {
+  push_keep_blocked_projects(state, s->hashes);
+
+  json_each(name, removed) {
+    if (!push_project_is_blocked(state, json_as_text(name)))
+      continue;
+
+    json_array_append_new(s->names, json_string(json_as_text(name)));
+    json_array_append_new(kept, json_string(json_as_text(name)));
+  }
+
+  json_t *secrets = json_object_get(s->body, "secrets"), *values;
+  const char *project;
+  void *next;
+  json_object_foreach_safe(secrets, next, project, values) {
+    if (push_project_is_blocked(state, project))
+      json_object_del(secrets, project);
+  }
+}
+
 void infra_prepare_deploy(struct infra_sync *s, const json_t *answer) {
   const Model__GitState *old = git_state(s->ctx->cache, NULL);
   size_t before = 0;
@@ -92,6 +129,13 @@ void infra_prepare_deploy(struct infra_sync *s, const json_t *answer) {
     s->encrypted = json_incref(json_object_get(answer, "encrypted"));
     json_decref(s->hashes);
     s->hashes = push_hashes(body, s->encrypted);
+
+    AUTO_JSON json_t *kept = inactive_names(s);
+    push_lift_blocks(state, s->hashes);
+    s->omits_blocked = push_find_blocked(state) && can_deploy_partly(s);
+    if (s->omits_blocked)
+      omit_blocked_projects(s, state, removed, kept);
+
     AUTO_JSON json_t *all_files = json_copy(s->encrypted);
     AUTO_JSON json_t *compared = allocated(json_copy(s->hashes));
     json_object_update(compared, s->included); /* null matches no hash */
@@ -102,11 +146,12 @@ void infra_prepare_deploy(struct infra_sync *s, const json_t *answer) {
     json_t *unchanged = push_leave_out_unchanged(whole ? NULL : state, compared, body, s->encrypted);
     json_decref(s->repairs);
     s->repairs = push_unchanged_secrets(body, all_files, s->encrypted);
+    json_array_extend(unchanged, kept);
     infra_set_names(&state->unchanged, &state->n_unchanged, unchanged);
     json_decref(unchanged);
     json_decref(s->untried);
     s->untried = json_object_size(s->encrypted) > 1 ? json_copy(s->encrypted) : NULL;
-    s->checked = false;
+    s->checked = s->yields = false;
     s->rehearsed[0] = 0;
     s->rehearsals = 0;
     s->started_ms = state->ms;

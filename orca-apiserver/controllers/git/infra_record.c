@@ -41,10 +41,13 @@ void infra_set_names(char ***list, size_t *count, const json_t *names) {
 static void invalidate_hashes(const struct infra_sync *s, Model__GitState *unfinished) {
   bool was_interrupted = unfinished->ms != s->started_ms;
   int64_t since_ms = was_interrupted ? unfinished->ms : s->rollbacks_since_ms;
+  const json_t *hashes = was_interrupted ? NULL : s->hashes;
+  bool blocks = was_interrupted || (s->yields && push_find_rollback(s->ctx->cache, unfinished, since_ms));
 
-  if (was_interrupted || s->may_have_changed || push_find_rollback(s->ctx->cache, unfinished, since_ms))
-    push_forget_changed(unfinished, was_interrupted ? NULL : s->hashes);
-  push_block_rolled_back(s->ctx->cache, unfinished, since_ms);
+  if (blocks || s->may_have_changed)
+    push_forget_changed(unfinished, hashes);
+  if (blocks)
+    push_block_rolled_back(s->ctx->cache, unfinished, hashes, since_ms);
 }
 
 Model__GitState *infra_edit_commit(struct infra_sync *s, const char *result, const json_t *services) {

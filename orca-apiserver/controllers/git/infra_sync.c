@@ -41,6 +41,12 @@ bool infra_was_taken_over(const struct infra_sync *s) {
   return state && state->ms != s->previous_ms && strcmp(PB_STR(state->node), s->ctx->config->name) != 0;
 }
 
+void infra_requeue(struct infra_sync *s, int64_t asked_ms) {
+  if (!s->asked_ms)
+    s->asked_ms = asked_ms;
+  s->asked |= asked_ms != 0;
+}
+
 void infra_abandon(struct infra_sync *s) {
   if (s->started_ms)
     json_object_update(s->requested, s->consumed);
@@ -49,7 +55,7 @@ void infra_abandon(struct infra_sync *s) {
   bool is_recent = controller_now_ms(s->ctx) - s->whole_asked_ms < DEPLOY_MAX_MS;
   s->whole_asked |= s->whole && is_recent && git_repo(s->ctx->cache);
   s->full |= s->whole_asked || json_object_size(s->requested) || json_object_size(s->included);
-  s->asked_ms = s->rollbacks_since_ms;
+  infra_requeue(s, s->rollbacks_since_ms);
   s->again = true;
   s->stays = false;
   infra_finish(s);
@@ -74,7 +80,7 @@ static void on_stored(void *arg, bool succeeded, const struct err *err) {
 
   if (err) {
     s->again = true;
-    s->asked_ms = s->rollbacks_since_ms;
+    infra_requeue(s, s->rollbacks_since_ms);
   }
 
   if (!err && s->body)
@@ -100,7 +106,7 @@ static bool is_of_another(const struct infra_sync *s) {
   if (owner)
     return strcmp(owner, s->ctx->config->name) != 0;
 
-  return !s->asked_ms && !controller_leads(s->ctx);
+  return !s->asked && !controller_leads(s->ctx);
 }
 
 static void on_timer(void *arg) {
@@ -110,7 +116,7 @@ static void on_timer(void *arg) {
   } else if (s->awaits_cache) {
     deploy_when_cached(s);
   } else if (!s->busy && is_of_another(s)) {
-    controller_run_in(&s->controller, s->asked_ms ? STORE_AGAIN : LOOK_AGAIN);
+    controller_run_in(&s->controller, s->asked ? STORE_AGAIN : LOOK_AGAIN);
   } else if (!s->busy) {
     infra_start_fetch(s);
   }
@@ -124,14 +130,24 @@ static void check_branch(struct infra_sync *s) {
     controller_run_in(&s->controller, 0);
 }
 
-void infra_sync_now(const struct controller_set *set) {
+void infra_sync_commit(const struct controller_set *set, const char *commit) {
   struct infra_sync *s = controllers_find(set, &git_controller);
   if (!s)
     return;
 
-  if (!s->asked_ms)
+  const Model__GitState *state = git_state(s->ctx->cache, NULL);
+  bool is_known = strcmp(commit, s->announced) == 0 || (state && strcmp(commit, PB_STR(state->commit)) == 0);
+  if (!*commit || !is_known) {
+    api_text_copy(s->announced, sizeof s->announced, commit);
     s->asked_ms = controller_now_ms(s->ctx);
+  }
+
+  s->asked = true;
   check_branch(s);
+}
+
+void infra_sync_now(const struct controller_set *set) {
+  infra_sync_commit(set, "");
 }
 
 void infra_sync_service(const struct controller_set *set, const char *project, const char *name) {
@@ -152,19 +168,19 @@ void infra_sync_again(const struct controller_set *set, bool confirm) {
   const Model__GitState *state = git_state(s->ctx->cache, NULL);
   if (confirm && state && strcmp(PB_STR(state->result), "held") == 0)
     snprintf(s->confirmed, sizeof s->confirmed, "%s", PB_STR(state->commit));
-  if (!confirm)
-    s->whole_asked_ms = controller_now_ms(s->ctx);
   s->whole_asked |= !confirm;
   s->full = true;
   infra_sync_now(set);
+  if (!confirm)
+    s->whole_asked_ms = s->asked_ms;
 }
 
 void infra_sync_forget_host(const struct controller_set *set) {
   struct infra_sync *s = controllers_find(set, &git_controller);
   if (!s)
     return;
-  s->forget_host = true;
-  infra_sync_now(set);
+  s->forget_host = s->asked = true;
+  check_branch(s);
 }
 
 bool infra_sync_is_busy(const struct controller_set *set) {

@@ -15,7 +15,9 @@
 #include "orca-apiserver/controllers/controller_set.h"
 
 void infra_sync_now(const struct controller_set *set); /* after a push */
-/* The same, and deploys this service even if its file is unchanged. */
+/* The same for a webhook. A repeated delivery is not a new request. commit: "" if unknown. */
+void infra_sync_commit(const struct controller_set *set, const char *commit);
+/* Like infra_sync_now(), and deploys this service even if its file is unchanged. */
 void infra_sync_service(const struct controller_set *set, const char *project, const char *name);
 /* Deploys all of the branch although its commit is known. confirm: instead, deploys what a held commit changes. */
 void infra_sync_again(const struct controller_set *set, bool confirm);

@@ -36,10 +36,13 @@ struct infra_sync {
   char *hosts;          /* the git host's SSH keys, of the last fetch */
   uint8_t settings[32]; /* hash of [git] when it was used last */
 
-  int64_t asked_ms;           /* of the oldest waiting request by a push or a user; 0: none, so only the leader fetches */
+  char announced[80];         /* the commit of the last webhook */
+  int64_t asked_ms;           /* of the newest waiting request by a push or a user, except duplicates; 0: none */
+  int64_t serving_ms;         /* the same for the current fetch */
   int64_t whole_asked_ms;     /* of the last `git deploy` */
   int64_t rollbacks_since_ms; /* a later rollback takes precedence over the current deploy */
 
+  bool asked;            /* a request has reached this master; otherwise only the leader fetches */
   bool whole_asked;      /* by `git deploy`: the next deploy also takes back what was changed by hand */
   bool whole;            /* the current one does */
   bool only_hashes;      /* the current fetch is for the hashes of the deployed commit, which an earlier release has not stored */
@@ -47,6 +50,8 @@ struct infra_sync {
   bool repeated;         /* it had been interrupted */
   bool stays;            /* its changes are in the cluster */
   bool may_have_changed; /* it may have changed the cluster, even if it failed */
+  bool yields;           /* it was refused or cut short, so its changes to rolled back services are blocked */
+  bool omits_blocked;    /* it leaves out the projects with blocked parts */
   bool awaits_cache;     /* its record is stored, but not in the cache yet */
   bool busy, again, full, forget_host;
 };
@@ -97,6 +102,8 @@ void infra_start_fetch(struct infra_sync *s);
 void infra_finish(struct infra_sync *s);
 /* Returns whether another master has begun or ended a deploy since the current task began. */
 bool infra_was_taken_over(const struct infra_sync *s);
+/* Queues a request that was not served again, unless a newer one is waiting. */
+void infra_requeue(struct infra_sync *s, int64_t asked_ms);
 /* Yields to another master, and fetches again after it for the requests that reached only this one. */
 void infra_abandon(struct infra_sync *s);
 

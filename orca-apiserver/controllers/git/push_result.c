@@ -29,9 +29,12 @@ void push_explain_failure(int status, const json_t *answer, char out[400]) {
   }
 }
 
-bool push_has_earlier_failure(const struct api_cache *cache, char out[400]) {
+bool push_has_earlier_failure(const struct api_cache *cache, const json_t *hashes, char out[400]) {
   const Model__GitState *state = git_state(cache, NULL);
   for (size_t i = 0; state && i < state->n_unchanged; i++) {
+    if (!json_object_get(hashes, state->unchanged[i])) /* its Compose profile is inactive */
+      continue;
+
     const Model__Service *service = service_by_id(cache, state->unchanged[i]);
     const Model__Revision *wanted = service ? api_cache_revision(cache, service->project, service->name, service->revision) : NULL;
     if (!wanted || service->stopped || strcmp(PB_STR(wanted->created_by), GIT_ACTOR) != 0 ||

@@ -22,7 +22,7 @@
 struct tracked {
   struct sync *sync;    /* NULL: none is running */
   int64_t ended_at;     /* of the last one, by the loop's clock; 0: never */
-  int64_t requested_ms; /* when the link's last request arrived; 0: before this master led */
+  int64_t requested_ms; /* when the link's last request arrived, or a sync found a newer commit; 0: unknown */
 };
 
 struct repositories {
@@ -127,9 +127,22 @@ static void end_syncs(struct repositories *r) {
     if (!link) {
       tracked_free(api_smap_take(&r->tracked, project));
     } else if (tracked->sync && (sync_is_done(tracked->sync) || !sync_is_for(tracked->sync, link))) {
+      if (sync_found_unannounced_commit(tracked->sync, link))
+        tracked->requested_ms = controller_now_ms(r->ctx);
       sync_free(TAKE(tracked->sync));
       tracked->ended_at = loop_now(r->ctx->loop);
     }
+  }
+}
+
+/* The request times stay, because this master may become the leader. */
+static void abandon_syncs(struct repositories *r) {
+  end_syncs(r);
+
+  for (size_t i = 0; i < r->tracked.count; i++) {
+    struct tracked *tracked = r->tracked.list[i].value;
+    sync_free(TAKE(tracked->sync));
+    tracked->ended_at = 0;
   }
 }
 
@@ -260,7 +273,7 @@ static void on_timer(void *arg) {
   send_reports(r);
   if (!controller_leads(ctx)) {
     if (api_record_at(ctx->cache, API_LEADER, KEY_SCHEDULER_LEADER, NULL)) /* a restart of the scheduler cancels no build */
-      api_smap_clear(&r->tracked, tracked_free);
+      abandon_syncs(r);
     return;
   }
   if (cluster_is_held(ctx->cache))
@@ -287,14 +300,15 @@ static void track_request(struct repositories *r, const Model__RepositoryLink *o
     return;
 
   struct tracked *tracked = api_smap_record(&r->tracked, now->project, sizeof *tracked);
-  tracked->requested_ms = controller_now_ms(r->ctx);
+  tracked->requested_ms = r->ctx->store->is_connected(r->ctx->host) ? controller_now_ms(r->ctx) : 0;
 }
 
 static void on_changed(void *arg, enum api_kind kind, const char *key, const ProtobufCMessage *old, const ProtobufCMessage *now) {
   struct repositories *r = arg;
   (void)key;
-  if (kind == API_REPOSITORIES && old && now && controller_leads(r->ctx)) {
-    queue_reports(r, (const void *)old, (const void *)now);
+  if (kind == API_REPOSITORIES && old && now) {
+    if (controller_leads(r->ctx))
+      queue_reports(r, (const void *)old, (const void *)now);
     track_request(r, (const void *)old, (const void *)now);
   }
 

@@ -14,6 +14,7 @@
 #include "orca-apiserver/controllers/repositories/commit_plan.h"
 #include "orca-apiserver/controllers/repositories/link_status.h"
 #include "orca-apiserver/deploy/build_request.h"
+#include "orca-apiserver/deploy/edits/repository_deploy.h"
 #include "orca-apiserver/deploy/previews/preview_secrets.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/git/app_repo_task.h"
@@ -34,6 +35,7 @@ struct sync {
   Model__RepositoryLink *link; /* as it was at the start */
   enum phase phase, after_commit;
   int64_t requested_ms; /* a later rollback takes precedence over the deploy */
+  bool superseded;      /* the branch has moved during the rehearsal */
   bool overwrite;
   bool applies_secrets; /* settings may have come with secrets, and have not been deployed yet */
 
@@ -308,8 +310,9 @@ static void on_head(void *arg, json_t *answer, const struct err *err) {
   struct sync *s = arg;
   const char *error = err ? err->msg : json_text(answer, "error");
   s->task = NULL;
+  s->superseded = json_flag(answer, "changed");
 
-  if (json_flag(answer, "changed"))
+  if (s->superseded)
     enter(s, DONE); /* the record stays unfinished, so sync_due() starts again with the same requests */
   else if (*error)
     end_with(s, MODEL__REPOSITORY_STATE__REPOSITORY_FAILED, PUSH_HEAD_UNKNOWN ": %s; run `orcactl repo sync -p %s` to retry", error,
@@ -468,17 +471,16 @@ static void choose_images(struct sync *s, Model__RepositoryLink *link, struct st
   s->build_service[0] = 0;
   s->build_number = 0;
 
-  if (sync_has_later_rollback(s->ctx->cache, s->link, json_text(s->answer, "commit"), s->requested_ms)) {
-    end_with(s, MODEL__REPOSITORY_STATE__REPOSITORY_FAILED,
-             "this deploy could undo a rollback in project %s: push a fix, or run `orcactl repo sync -p %s` to deploy this commit", link->project,
-             link->project);
+  struct err err;
+  int64_t since_ms = sync_commit_time(s->ctx->cache, s->link, json_text(s->answer, "commit"), s->requested_ms);
+  if (repository_deploy_check_rollbacks(s->ctx->cache, link, since_ms, &err) < 0) {
+    fail(s, err.msg);
     return;
   }
 
   for (;;) {
     const Model__ServiceSpec *spec;
     AUTO_PB Model__Build *inputs = pb_new(&model__build__descriptor);
-    struct err err;
     if (commit_plan_next_build(&s->plan, s->ctx->cache, &spec, inputs, &err) < 0) {
       fail(s, err.msg);
       return;
@@ -600,6 +602,10 @@ bool sync_stores_secrets(const struct sync *s) {
 
 bool sync_is_done(const struct sync *s) {
   return s->phase == DONE;
+}
+
+bool sync_found_unannounced_commit(const struct sync *s, const Model__RepositoryLink *link) {
+  return s->superseded && link->requested == s->link->requested;
 }
 
 bool sync_is_for(const struct sync *s, const Model__RepositoryLink *link) {

@@ -28,6 +28,8 @@ void sync_stored(struct sync *sync);
 bool sync_is_reading(const struct sync *sync);
 bool sync_stores_secrets(const struct sync *sync); /* in the transaction that sync_step() has returned */
 bool sync_is_done(const struct sync *sync);
+/* Returns whether the sync has ended for a newer commit that no webhook has reported. link: the current record. */
+bool sync_found_unannounced_commit(const struct sync *sync, const Model__RepositoryLink *link);
 bool sync_is_for(const struct sync *sync, const Model__RepositoryLink *link); /* false if the link is NULL, or its settings have changed */
 bool sync_awaits(const struct sync *sync, const Model__Build *build);
 

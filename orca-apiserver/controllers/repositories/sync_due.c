@@ -4,7 +4,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/access/secrets.h"
-#include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
+#include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 #include "common/alloc.h"
 #include "common/cleanup.h"
@@ -37,24 +37,30 @@ enum sync_due sync_due(const struct api_cache *cache, const Model__RepositoryLin
 }
 
 int64_t sync_request_time(const Model__RepositoryLink *link, int64_t seen_ms, int64_t now_ms) {
-  if (seen_ms && repository_is_requested(link))
+  const Model__RepositoryStatus *status = repository_status(link);
+  if (seen_ms && (repository_is_requested(link) || link->requested > status->fetched))
     return seen_ms;
+  if (!was_interrupted(status))
+    return now_ms;
 
   /* The branch may have moved at any time since the interruption. */
-  const Model__RepositoryStatus *status = repository_status(link);
-  return was_interrupted(status) ? status->updated_ms : now_ms;
+  return seen_ms > status->updated_ms ? seen_ms : status->updated_ms;
 }
 
-bool sync_has_later_rollback(const struct api_cache *cache, const Model__RepositoryLink *link, const char *commit, int64_t requested_ms) {
+int64_t sync_commit_time(const struct api_cache *cache, const Model__RepositoryLink *link, const char *commit, int64_t requested_ms) {
   const Model__RepositoryStatus *status = repository_status(link);
-  bool is_unfinished = was_interrupted(status) || has_received_secrets(cache, link->project, status);
-  if (is_unfinished && strcmp(PB_STR(status->commit), commit) == 0 && status->updated_ms < requested_ms)
-    requested_ms = status->updated_ms;
+  if (repository_is_requested(link) && link->forced == link->requested)
+    return requested_ms;
 
-  return manual_rollback_since(cache, link->project, requested_ms);
+  bool is_unfinished = was_interrupted(status) || has_received_secrets(cache, link->project, status);
+  bool is_resumed = is_unfinished && strcmp(PB_STR(status->commit), commit) == 0;
+  return is_resumed && status->updated_ms < requested_ms ? status->updated_ms : requested_ms;
 }
 
 bool sync_build_lost_node(const Model__Build *build, bool is_retry) {
+  if (strcmp(PB_STR(build->error), BUILD_MASTER_LOST) == 0)
+    return true;
+
   AUTO_FREE char *connection_error = xasprintf("node %s: ", PB_STR(build->node));
   return starts_with(PB_STR(build->error), connection_error) || (is_retry && starts_with(PB_STR(build->error), "no build node is available"));
 }

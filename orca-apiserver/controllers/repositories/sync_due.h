@@ -16,10 +16,10 @@ enum sync_due {
 /* For a link without a running sync. idle_ms: the time since this master's last one. */
 enum sync_due sync_due(const struct api_cache *cache, const Model__RepositoryLink *link, int64_t idle_ms);
 
-/* Returns when the link's next sync was requested. seen_ms: when this master saw the link's last request, or 0. */
+/* Returns when the link's next sync was requested. seen_ms: when this master saw the link's last request or a newer commit, or 0. */
 int64_t sync_request_time(const Model__RepositoryLink *link, int64_t seen_ms, int64_t now_ms);
-/* Returns whether a manual rollback has followed the request, or the link's unfinished deploy of the same commit. */
-bool sync_has_later_rollback(const struct api_cache *cache, const Model__RepositoryLink *link, const char *commit, int64_t requested_ms);
+/* Returns when the commit was requested. An unfinished commit keeps its earlier time, unless a user has asked for it again. */
+int64_t sync_commit_time(const struct api_cache *cache, const Model__RepositoryLink *link, const char *commit, int64_t requested_ms);
 
 /* Returns whether a build has failed because of its node, so that the same commit may succeed. is_retry: the node may not have returned yet. */
 bool sync_build_lost_node(const Model__Build *build, bool is_retry);

@@ -14,6 +14,21 @@
 #include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/deploy/edits/deploy_edits.h"
 
+int repository_deploy_check_rollbacks(const struct api_cache *cache, const Model__RepositoryLink *link, int64_t since_ms, struct err *err) {
+  const Model__RepositoryStatus *status = repository_status(link);
+
+  /* A preview also deploys copies of services that its repository does not own. */
+  bool found = manual_rollback_since(cache, link->project, link->preview_of ? NULL : "", since_ms);
+  for (size_t i = 0; !found && i < status->n_services; i++)
+    found = manual_rollback_since(cache, link->project, status->services[i], since_ms);
+  if (!found)
+    return 0;
+
+  return err_set(err, ERR_CONFLICT,
+                 "this deploy could undo a rollback in project %s: push a fix, or run `orcactl repo sync -p %s` to deploy this commit", link->project,
+                 link->project);
+}
+
 int repository_deploy_guard(const struct api_request *request, const struct spec_set *set, struct storec_txn *txn, struct err *err) {
   const char *project = request->by_repository;
   if (!*project)
@@ -25,8 +40,8 @@ int repository_deploy_guard(const struct api_request *request, const struct spec
   AUTO_FREE char *current = repository_claim(link);
   if (!*current || !claim || strcmp(claim, current) != 0)
     return err_set(err, ERR_CONFLICT, "the repository of %s was disconnected, or another of its deploys has started", project);
-  if (manual_rollback_since(&request->api->cache, project, link->status->updated_ms))
-    return err_set(err, ERR_CONFLICT, "this deploy could undo a rollback in project %s", project);
+  if (repository_deploy_check_rollbacks(&request->api->cache, link, link->status->updated_ms, err) < 0)
+    return -1;
 
   for (size_t i = 0; !link->preview_of && i < set->service_count; i++)
     if (!repository_owns(link, set->services[i]->name))

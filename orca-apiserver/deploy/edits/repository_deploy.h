@@ -23,4 +23,7 @@ void repository_deploy_remove_jobs(struct record_writer *writer, const Model__Re
 bool repository_deploy_transfer(const struct deploy_edits *edits, struct storec_txn *txn);
 void repository_deploy_add_warnings(const struct deploy_edits *edits); /* about those takeovers */
 
+/* Fails if the project's data or one of the repository's services was rolled back manually after since_ms. */
+int repository_deploy_check_rollbacks(const struct api_cache *cache, const Model__RepositoryLink *link, int64_t since_ms, struct err *err);
+
 #endif

@@ -184,13 +184,22 @@ static int check_covered(const Model__Operation *operation, const struct rehears
   return 0;
 }
 
+static bool could_undo_rollback(const struct deploy_request *d, const char *project, int64_t since_ms) {
+  const struct api_cache *cache = &d->request->api->cache;
+
+  for (size_t i = 0; i < d->set.service_count; i++)
+    if (strcmp(d->set.services[i]->project, project) == 0 && manual_rollback_since(cache, project, d->set.services[i]->name, since_ms))
+      return true;
+  return manual_rollback_since(cache, project, "", since_ms);
+}
+
 static int check_current(const struct deploy_request *d, const struct api_plan *plan, const Model__Operation *operation, struct err *err) {
   if (api_now_ms(d->request->api) - operation->ended_ms > VALID_MS)
     return err_set(err, ERR_CONFLICT, "%s finished more than an hour ago: rehearse the deploy again", operation->id);
 
   char fingerprint[REHEARSAL_FINGERPRINT_MAX] = "";
   for (size_t i = 0; i < operation->n_projects; i++) {
-    if (manual_rollback_since(&d->request->api->cache, operation->projects[i], operation->created_ms))
+    if (could_undo_rollback(d, operation->projects[i], operation->created_ms))
       return err_set(err, ERR_CONFLICT, "this deploy could undo a rollback in project %s that followed the start of %s: rehearse the deploy again",
                      operation->projects[i], operation->id);
 

@@ -73,7 +73,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
 static void answer(struct api_write *w) {
   struct carried_out *c = w->ctx;
   if (c->delivery.fetches)
-    infra_sync_now(&w->api->controllers);
+    infra_sync_commit(&w->api->controllers, c->delivery.event.sha);
   struct api_json json = api_reply_json(w->request, c->failed ? 422 : 200); /* so that the host's list of deliveries shows the failure */
   api_json_array(&json, "deliveries");
   buf_add(&w->request->out, c->results.data, c->results.len);

@@ -7,15 +7,29 @@
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/records.h"
 
-static bool has_rollback_deploy(const struct api_cache *cache, const char *project, int64_t since_ms) {
+static bool is_manual_rollback(const Model__Deploy *deploy) {
+  const char *by = PB_STR(deploy->by);
+  return strcmp(PB_STR(deploy->kind), "rollback") == 0 && strcmp(by, AUTOMATIC_ROLLBACK_ACTOR) != 0 && strcmp(by, REMEDIATION_ACTOR) != 0;
+}
+
+/* A deploy of a service also replaces the processes that inherit from it. */
+static bool is_deployed_with(const struct api_cache *cache, const Model__DeployedService *entry, const char *name) {
+  if (!name || strcmp(PB_STR(entry->name), name) == 0)
+    return true;
+
+  const Model__ServiceSpec *spec = api_deployed_spec(cache, entry->project, PB_STR(entry->name));
+  return *name && spec && strcmp(PB_STR(spec->inherit), name) == 0;
+}
+
+static bool has_rollback_deploy(const struct api_cache *cache, const char *project, const char *name, int64_t since_ms) {
   struct api_records all = api_records(cache, API_DEPLOYS);
 
   for (const Model__Deploy *deploy; (deploy = api_next(&all));) {
-    if (deploy->started_ms <= since_ms || strcmp(PB_STR(deploy->kind), "rollback") != 0 || strcmp(PB_STR(deploy->by), AUTOMATIC_ROLLBACK_ACTOR) == 0)
+    if (deploy->started_ms <= since_ms || !is_manual_rollback(deploy))
       continue;
 
     for (size_t i = 0; i < deploy->n_services; i++)
-      if (strcmp(PB_STR(deploy->services[i]->project), project) == 0)
+      if (strcmp(PB_STR(deploy->services[i]->project), project) == 0 && is_deployed_with(cache, deploy->services[i], name))
         return true;
   }
   return false;
@@ -43,7 +57,7 @@ static bool has_rollback_operation(const struct api_cache *cache, const char *pr
   return false;
 }
 
-bool manual_rollback_since(const struct api_cache *cache, const char *project, int64_t since_ms) {
-  return has_rollback_deploy(cache, project, since_ms) || has_undo_checkpoint(cache, project, since_ms) ||
+bool manual_rollback_since(const struct api_cache *cache, const char *project, const char *name, int64_t since_ms) {
+  return has_rollback_deploy(cache, project, name, since_ms) || has_undo_checkpoint(cache, project, since_ms) ||
          has_rollback_operation(cache, project, since_ms);
 }

@@ -4,7 +4,7 @@
 #include <fcntl.h>
 
 #include "orca-apiserver/controllers/builds/builds.h"
-#include "orca-apiserver/controllers/git/infra_sync.h"
+#include "orca-apiserver/controllers/git/infra_task.h"
 #include "orca-apiserver/controllers/table.h"
 
 static char trace[200];
@@ -121,6 +121,19 @@ static void interfaces_answer_without_their_controller(void **state) {
   assert_int_equal(code, ERR_UNPROCESSABLE); /* there is no repository */
 }
 
+static void a_push_keeps_its_time_until_a_newer_commit_arrives(void **state) {
+  struct world *w = *state;
+  struct infra_sync *sync = (void *)start_controller(w, &git_controller);
+  infra_sync_commit(&w->api.controllers, "bad");
+  sync->asked_ms = 1;
+  infra_sync_commit(&w->api.controllers, "bad");
+  assert_int_equal(sync->asked_ms, 1);
+
+  infra_sync_commit(&w->api.controllers, "fix");
+  infra_requeue(sync, 1);
+  assert_true(sync->asked_ms > 1);
+}
+
 static void all_of_the_table_run_on_an_empty_cluster(void **state) {
   struct world *w = *state;
   for (const struct controller_ops *const *ops = controller_table; *ops; ops++)
@@ -134,8 +147,11 @@ static void all_of_the_table_run_on_an_empty_cluster(void **state) {
 int main(void) {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, world_teardown)
   const struct CMUnitTest tests[] = {
-      T(they_stop_in_reverse_and_then_hear_nothing), T(a_failed_check_ends_the_start),
-      T(a_transaction_may_end_after_the_stop),       T(interfaces_answer_without_their_controller),
+      T(they_stop_in_reverse_and_then_hear_nothing),
+      T(a_failed_check_ends_the_start),
+      T(a_transaction_may_end_after_the_stop),
+      T(interfaces_answer_without_their_controller),
+      T(a_push_keeps_its_time_until_a_newer_commit_arrives),
       T(all_of_the_table_run_on_an_empty_cluster),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

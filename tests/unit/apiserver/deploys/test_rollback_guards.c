@@ -1,6 +1,8 @@
 /* Rollbacks must not silently weaken masking or access restrictions, and earlier deploys must not undo them. */
 #include "orca-apiserver/controllers/builds/build_end.h"
+#include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/deploy/origins/reverted_masking.h"
+#include "orca-apiserver/git/push_changes.h"
 #include "orca-apiserver/git/push_rollbacks.h"
 #include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 #include "tests/unit/apiserver/deploys/checkpoint_world.h"
@@ -139,24 +141,75 @@ static void an_atomic_revert_reports_wider_access(void **state) {
   assert_true(entry->n_notes && strstr(entry->notes[0], "`proxy.allow` is replaced"));
 }
 
+static void record_rollback(struct world *w, const char *actor) {
+  struct storec_txn *txn = storec_txn_new();
+  AUTO_PB Model__Deploy *record = deploy_new(&w->api.writer, "rollback", actor);
+  record->started_ms++;
+  deploy_add_service(record, &w->api.cache, "rollback", service(w, "web"), NULL);
+  deploy_put(record, txn, NULL);
+  world_commit(w, txn, api_ignore_commit, NULL);
+}
+
+static void a_block_lasts_until_its_part_changes_again(void **state) {
+  struct world *w = *state;
+  AUTO_JSON json_t *good = json_pack("{s:s, s:s}", "shop/web", "1", "shop/api", "1");
+  AUTO_JSON json_t *bad = json_pack("{s:s, s:s}", "shop/web", "2", "shop/api", "2");
+  AUTO_JSON json_t *fix = json_pack("{s:s, s:s}", "shop/web", "3", "shop/api", "2");
+  AUTO_PB Model__GitState *git = pb_new(&model__git_state__descriptor);
+  record_rollback(w, "ada");
+
+  for (int interrupted = 0; interrupted < 2; interrupted++) {
+    push_remember(git, good);
+    push_forget_changed(git, bad);
+    push_block_rolled_back(&w->api.cache, git, interrupted ? NULL : bad, 0);
+    push_lift_blocks(git, bad);
+    assert_true(push_project_is_blocked(git, "shop/api"));
+    assert_false(push_project_is_blocked(git, "sho/web"));
+
+    push_lift_blocks(git, fix);
+    assert_null(push_find_blocked(git));
+  }
+}
+
+static uint64_t request_build(struct world *w) {
+  struct err err;
+  struct storec_txn *txn = storec_txn_new();
+  uint64_t number = build_request(&w->api.writer, "shop", "web", "ada", txn, &err);
+  world_commit(w, txn, api_ignore_commit, NULL);
+  return number;
+}
+
+static void a_build_from_before_a_rollback_is_not_reused(void **state) {
+  struct world *w = *state;
+  Model__ServiceBuild source = MODEL__SERVICE_BUILD__INIT;
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  source.repo = TEXT("https://git.test/acme/shop.git");
+  spec.project = TEXT("shop");
+  spec.name = TEXT("web");
+  spec.build = &source;
+  put_spec(w, service(w, "web")->revision, &spec);
+
+  assert_int_equal(request_build(w), 1);
+  assert_int_equal(request_build(w), 1);
+  record_rollback(w, "ada");
+  assert_int_equal(request_build(w), 2);
+}
+
 static void a_rollback_by_a_token_named_orca_stops_earlier_pushes_and_builds(void **state) {
   struct world *w = *state;
   const struct api_cache *cache = &w->api.cache;
   int64_t before_ms = api_now_ms(&w->api) - 1;
   roll_out(w, APP("2"), COMPLETE);
 
-  struct storec_txn *txn = storec_txn_new();
-  AUTO_PB Model__Deploy *automatic = deploy_new(&w->api.writer, "rollback", AUTOMATIC_ROLLBACK_ACTOR);
-  deploy_add_service(automatic, cache, "rollback", service(w, "web"), NULL);
-  deploy_put(automatic, txn, NULL);
-  world_commit(w, txn, api_ignore_commit, NULL);
-  assert_false(manual_rollback_since(cache, "shop", before_ms));
+  record_rollback(w, AUTOMATIC_ROLLBACK_ACTOR);
+  record_rollback(w, REMEDIATION_ACTOR);
+  assert_false(manual_rollback_since(cache, "shop", "web", before_ms));
 
   put_token(w, "orca", "secret-orca", "admin", NULL, 0);
   json_decref(answer_to(w, "POST", "/api/v1/services/web/rollback", "secret-orca", NULL, NULL, NULL, 200));
 
-  char *names[] = {TEXT("shop/web"), TEXT("bank/web")};
-  Model__GitState push = {.services = names, .n_services = 2, .unchanged = names};
+  char *names[] = {TEXT("shop/web"), TEXT("bank/web"), TEXT("shop/api")};
+  Model__GitState push = {.services = names, .n_services = 3, .unchanged = names};
   assert_ptr_equal(push_find_rollback(cache, &push, before_ms), names[0]);
   push.n_unchanged = 1;
   assert_null(push_find_rollback(cache, &push, before_ms));
@@ -169,6 +222,10 @@ static void a_rollback_by_a_token_named_orca_stops_earlier_pushes_and_builds(voi
   assert_false(build_yield_to_rollback(cache, build));
 
   build->created_ms = before_ms;
+  api_set_text(&build->service, "api");
+  assert_false(build_yield_to_rollback(cache, build));
+
+  api_set_text(&build->service, "web");
   assert_true(build_yield_to_rollback(cache, build));
   assert_int_equal(build->state, MODEL__BUILD_STATE__BUILD_FAILED);
 }
@@ -178,20 +235,22 @@ static void a_data_rollback_counts_without_a_deploy_record(void **state) {
   int64_t before_ms = api_now_ms(&w->api) - 1;
   roll_out(w, APP("2"), COMPLETE);
   start_rollback(w);
-  assert_true(manual_rollback_since(&w->api.cache, "shop", before_ms));
+  assert_true(manual_rollback_since(&w->api.cache, "shop", "other", before_ms));
   end_instance(w, "worker");
   assert_true(advance(w)->irreversible);
 
   struct storec_txn *txn = storec_txn_new();
   deploys_forget_project(&w->api.cache, "shop", txn);
   world_commit(w, txn, api_ignore_commit, NULL);
-  assert_true(manual_rollback_since(&w->api.cache, "shop", before_ms));
-  assert_false(manual_rollback_since(&w->api.cache, "shop", api_now_ms(&w->api)));
-  assert_false(manual_rollback_since(&w->api.cache, "bank", before_ms));
+  assert_true(manual_rollback_since(&w->api.cache, "shop", "other", before_ms));
+  assert_false(manual_rollback_since(&w->api.cache, "shop", "other", api_now_ms(&w->api)));
+  assert_false(manual_rollback_since(&w->api.cache, "bank", NULL, before_ms));
 }
 
 int main(void) {
   const struct CMUnitTest tests[] = {
+      SHOP_TEST(a_block_lasts_until_its_part_changes_again),
+      SHOP_TEST(a_build_from_before_a_rollback_is_not_reused),
       SHOP_TEST(a_rollback_by_a_token_named_orca_stops_earlier_pushes_and_builds),
       SHOP_TEST(a_data_rollback_counts_without_a_deploy_record),
       SHOP_TEST(rollbacks_without_data_do_not_weaken_masking),

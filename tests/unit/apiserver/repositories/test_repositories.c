@@ -10,6 +10,8 @@
 #include "common/json.h"
 #include "orca-apiserver/controllers/repositories/commit_plan.h"
 #include "orca-apiserver/controllers/repositories/sync_due.h"
+#include "orca-apiserver/deploy/build_request.h"
+#include "orca-apiserver/deploy/edits/repository_deploy.h"
 #include "orca-apiserver/git/push_requests.h"
 #include "orca-apiserver/rest/own_request.h"
 #include "orca-apiserver/state/build_records.h"
@@ -68,6 +70,11 @@ static void only_a_user_or_unfinished_work_deploys_a_known_commit(void **state) 
   assert_int_equal(sync_due(cache, &link, INT64_MAX), SYNC_IF_NEW);
 }
 
+static bool has_later_rollback(const struct api_cache *cache, const Model__RepositoryLink *link, const char *commit, int64_t requested_ms) {
+  struct err err;
+  return repository_deploy_check_rollbacks(cache, link, sync_commit_time(cache, link, commit, requested_ms), &err) < 0;
+}
+
 static void an_interrupted_deploy_yields_to_a_later_data_rollback(void **state) {
   struct world *w = *state;
   Model__CheckpointMember member = MODEL__CHECKPOINT_MEMBER__INIT, *members[] = {&member};
@@ -85,16 +92,21 @@ static void an_interrupted_deploy_yields_to_a_later_data_rollback(void **state) 
   const Model__RepositoryLink link = link_with(&status);
   status.state = MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING;
   status.commit = TEXT("c1");
-  assert_true(sync_has_later_rollback(&w->api.cache, &link, "c1", T0 + 1));
-  assert_false(sync_has_later_rollback(&w->api.cache, &link, "c2", T0 + 1));
-  assert_true(sync_has_later_rollback(&w->api.cache, &link, "c2", T0 - 1));
+  assert_true(has_later_rollback(&w->api.cache, &link, "c1", T0 + 1));
+  assert_false(has_later_rollback(&w->api.cache, &link, "c2", T0 + 1));
+  assert_true(has_later_rollback(&w->api.cache, &link, "c2", T0 - 1));
+
+  Model__RepositoryLink synced = link;
+  synced.forced = ++synced.requested;
+  assert_false(has_later_rollback(&w->api.cache, &synced, "c1", T0 + 1));
+  assert_true(has_later_rollback(&w->api.cache, &synced, "c1", T0 - 1));
 
   status.state = MODEL__REPOSITORY_STATE__REPOSITORY_FAILED;
-  assert_false(sync_has_later_rollback(&w->api.cache, &link, "c1", T0 + 1));
+  assert_false(has_later_rollback(&w->api.cache, &link, "c1", T0 + 1));
 
   status.state = MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYING;
   status.updated_ms = T0 + 1;
-  assert_false(sync_has_later_rollback(&w->api.cache, &link, "c1", T0 + 1));
+  assert_false(has_later_rollback(&w->api.cache, &link, "c1", T0 + 1));
 }
 
 static void a_queued_push_keeps_its_request_time(void **state) {
@@ -110,6 +122,15 @@ static void a_queued_push_keeps_its_request_time(void **state) {
   status.state = MODEL__REPOSITORY_STATE__REPOSITORY_BUILDING;
   status.updated_ms = T0 - 1;
   assert_int_equal(sync_request_time(&link, 0, T0 + 1), T0 - 1);
+
+  /* A rehearsal has found a newer commit. */
+  status.handled = status.fetched = link.requested;
+  assert_int_equal(sync_request_time(&link, T0, T0 + 1), T0);
+
+  /* The fetch has failed. */
+  status.state = MODEL__REPOSITORY_STATE__REPOSITORY_DEPLOYED;
+  status.handled = ++link.requested;
+  assert_int_equal(sync_request_time(&link, T0, T0 + 1), T0);
 }
 
 static void a_commit_waits_for_its_secrets(void **state) {
@@ -418,6 +439,9 @@ static void only_a_build_that_lost_its_node_is_retried(void **state) {
 
   build.error = TEXT("COPY failed");
   assert_false(sync_build_lost_node(&build, true));
+
+  build.error = TEXT(BUILD_MASTER_LOST);
+  assert_true(sync_build_lost_node(&build, false));
 }
 
 static void a_restored_cluster_deploys_only_on_request_until_it_has_its_data(void **state) {

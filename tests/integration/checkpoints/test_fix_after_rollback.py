@@ -1,0 +1,95 @@
+"""A fix that is pushed after a rollback is deployed without manual steps, and an earlier push is not."""
+import os
+
+import pytest
+from orca import APP, wait_for
+from servers.git_host import GitHost
+from writers import Repository, service_text
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
+
+
+@pytest.fixture
+def repo(cluster, tmp_path):
+    with GitHost() as host:
+        yield Repository(cluster, host, tmp_path / "repo")
+
+
+def shop(web, worker=None, delay_ms=0):
+    text = service_text({"VERSION": web, "START_DELAY_MS": str(delay_ms)})
+    if worker:
+        text += service_text({"VERSION": worker}).replace('"web"', '"worker"')
+    return {"services/shop/service.toml": text}
+
+
+def bank(version):
+    return {"services/bank/service.toml": service_text({"VERSION": version})}
+
+
+def push(repo, files):
+    commit = repo.checkout.push(files)
+    repo.cluster.ctl("webhooks", "test", repo.hook)
+    return commit
+
+
+def deploy(repo, files):
+    state = repo.wait(push(repo, files))
+    assert state["result"] == "deployed", state
+
+
+def version(cluster, name="web", project="shop"):
+    return cluster.api("GET", f"/api/v1/services/{name}?project={project}").json()["spec"]["env"]["VERSION"]
+
+
+@pytest.mark.parametrize("atomic", ["false", "true"])
+def test_a_fix_follows_a_rollback_during_the_rollout(cluster, repo, atomic):
+    url = cluster.api("GET", "/api/v1/git").json()["repo"]
+    deploy(repo, {"cluster.toml": f'[git]\nrepo = "{url}"\natomic = {atomic}\n', **shop("good", "old")})
+    push(repo, shop("bad", "new", delay_ms=60000))
+    wait_for(lambda: version(cluster) == "bad", 60)
+    cluster.ctl("rollback", "shop/web")
+
+    deploy(repo, shop("fixed", "new"))
+    assert (version(cluster), version(cluster, "worker")) == ("fixed", "new")
+
+
+def push_before_rollback(repo, files):
+    """The webhook precedes a rollback of shop/web, but the fetch succeeds only after it. Returns the result."""
+    cluster, bare = repo.cluster, repo.checkout.bare
+    commit = repo.checkout.push(files)
+    os.rename(bare, f"{bare}.hidden")
+    cluster.ctl("webhooks", "test", repo.hook)
+    wait_for(lambda: cluster.api("GET", "/api/v1/git").json().get("fetch_error"), 60)
+    cluster.ctl("rollback", "shop/web")
+
+    os.rename(f"{bare}.hidden", bare)
+    assert cluster.api("POST", "/api/v1/git/key?forget_host=true").status == 200  # fetches without waiting for the poll
+    return repo.wait(commit)
+
+
+def test_a_refused_push_blocks_only_its_project_until_the_fix(cluster, repo):
+    deploy(repo, {**shop("good", "old"), **bank("first")})
+    deploy(repo, shop("bad", "old"))
+    state = push_before_rollback(repo, shop("worse"))
+    assert "could undo a rollback in project shop" in state["message"]
+
+    for other in ("second", "third"):
+        state = repo.wait(push(repo, bank(other)))
+        assert state["result"] == "failed" and "push a change to shop/web" in state["message"]
+        assert (version(cluster), version(cluster, "worker"), version(cluster, project="bank")) == ("good", "old", other)
+
+    deploy(repo, shop("fixed"))
+    assert version(cluster) == "fixed"
+    wait_for(lambda: cluster.api("GET", "/api/v1/services/worker?project=shop").status == 404, 60)
+
+
+def test_an_inactive_profile_does_not_refuse_another_project(cluster, repo):
+    def compose(value, profiles=""):
+        text = f"services:\n  db: {{image: '{APP}'}}\n  web: {{image: '{APP}', environment: {{VERSION: {value}}}{profiles}}}\n"
+        return {"services/shop/compose.yaml": text}
+
+    for files in (compose("good"), compose("bad"), compose("bad", ", profiles: [debug]")):
+        deploy(repo, files)
+
+    state = push_before_rollback(repo, bank("first"))
+    assert state["result"] == "deployed" and version(cluster) == "good", state
