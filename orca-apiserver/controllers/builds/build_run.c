@@ -227,6 +227,15 @@ static void add_end(struct build_run *run, struct storec_txn *txn) {
 static void on_timer(void *arg) {
   struct build_run *run = arg;
   const struct controller_context *ctx = run->ctx;
+
+  /* The first write may have succeeded despite an error, or another build may have taken the number. */
+  const Model__Build *existing = run->new ? api_build_get(ctx->cache, run->project, run->name, run->record->number, NULL) : NULL;
+  if (existing && (existing->created_ms != run->record->created_ms || api_build_is_over(existing))) {
+    end_run(run);
+    return;
+  }
+  run->new &= !existing;
+
   uint64_t mod = run->revision;
   bool is_cached = !run->new && ctx->cache->revision >= run->revision;
   if (is_cached && build_is_revoked(api_build_get(ctx->cache, run->project, run->name, run->record->number, &mod), run->record)) {
@@ -655,7 +664,8 @@ bool build_runs_use_node(const struct build_runs *all, const char *node) {
 
 bool build_runs_has(const struct build_runs *all, const char *project, const char *name, uint64_t number) {
   for (const struct build_run *run = all->list; run; run = run->next)
-    if (strcmp(run->project, project) == 0 && strcmp(run->name, name) == 0 && (!number || (run->record && run->record->number == number)))
+    if (strcmp(run->project, project) == 0 && strcmp(run->name, name) == 0 &&
+        (!number || (run->record && !run->new && run->record->number == number)))
       return true;
   return false;
 }

@@ -122,8 +122,10 @@ static bool take_record(struct builds *b, const struct api_smap_entry *entry) {
   if (!spec || build_run_fetch(&b->runs, spec, &record, &err) < 0) {
     if (spec && err.code == ERR_BUSY)
       return false; /* it stays queued */
-    log_warn("failed to start a build", "project", build->project, "service", build->service, "error", spec ? err.msg : "the service was removed");
-    return put_record(b, entry, RESTARTED);
+
+    const char *why = spec ? err.msg : "the service was removed";
+    log_warn("failed to start a build", "project", build->project, "service", build->service, "error", why);
+    return put_record(b, entry, why);
   }
   return put_record(b, entry, NULL);
 }
