@@ -45,7 +45,7 @@ static bool has_omitted_project(const struct infra_sync *s, char why[400]) {
 
   struct err err;
   push_refuse_for_rollback(blocked, &err);
-  text_format_elided(why, 400, "%s; projects without a rollback were deployed", err.msg);
+  text_format_elided(why, 400, "%s; other projects were deployed, except for removals", err.msg);
   return true;
 }
 
@@ -59,7 +59,6 @@ static void on_deployed(void *arg, int status, const json_t *answer) {
   }
 
   s->may_have_changed |= !is_refusal(status);
-  s->yields = status == 409 || status >= 500;
 
   char why[400] = "";
   bool ok = status < 400 && json_flag(answer, "ok");
@@ -135,8 +134,8 @@ static void replace_commit(struct infra_sync *s, json_t *answer) {
   json_decref(TAKE(s->names));
   json_object_update(s->included, s->consumed);
 
-  s->yields = push_find_rollback(s->ctx->cache, git_state(s->ctx->cache, NULL), s->rollbacks_since_ms) != NULL;
-  s->whole &= !s->yields;
+  if (push_find_rollback(s->ctx->cache, git_state(s->ctx->cache, NULL), s->rollbacks_since_ms))
+    s->whole = false;
 
   bool repeated = s->repeated; /* the dropped commit does not count as an interrupted deploy */
   infra_on_fetched(s, answer, NULL);
@@ -176,6 +175,7 @@ static void check_head(struct infra_sync *s) {
 
 static void on_rehearsed(void *arg, const char *parameter, int status, const char *error) {
   struct infra_sync *s = arg;
+  (void)status;
   push_rehearsal_free(TAKE(s->rehearsal));
 
   if (is_abandoned(s)) {
@@ -184,7 +184,6 @@ static void on_rehearsed(void *arg, const char *parameter, int status, const cha
   }
   if (error) {
     s->stays = false;
-    s->yields = status == 409;
     end_deploy(s, "failed", NULL, error);
     return;
   }
@@ -224,7 +223,6 @@ void infra_advance_deploy(struct infra_sync *s) {
   struct err err;
   const char *rolled_back = find_rollback(s);
   if (rolled_back) {
-    s->yields = true;
     push_refuse_for_rollback(rolled_back, &err);
     end_deploy(s, "failed", NULL, err.msg);
     return;

@@ -84,14 +84,11 @@ static bool can_deploy_partly(const struct infra_sync *s) {
   return !s->whole && !s->atomic && !json_object_get(s->body, "commands") && !json_object_size(s->included);
 }
 
-/* kept: gets the services whose removal has to wait. */
+/* kept: gets the removed services. They wait, because their replacements may be in a blocked project. */
 static void omit_blocked_projects(struct infra_sync *s, Model__GitState *state, const json_t *removed, json_t *kept) {
   push_keep_blocked_projects(state, s->hashes);
 
   json_each(name, removed) {
-    if (!push_project_is_blocked(state, json_as_text(name)))
-      continue;
-
     json_array_append_new(s->names, json_string(json_as_text(name)));
     json_array_append_new(kept, json_string(json_as_text(name)));
   }
@@ -151,7 +148,7 @@ void infra_prepare_deploy(struct infra_sync *s, const json_t *answer) {
     json_decref(unchanged);
     json_decref(s->untried);
     s->untried = json_object_size(s->encrypted) > 1 ? json_copy(s->encrypted) : NULL;
-    s->checked = s->yields = false;
+    s->checked = false;
     s->rehearsed[0] = 0;
     s->rehearsals = 0;
     s->started_ms = state->ms;

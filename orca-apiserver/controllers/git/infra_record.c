@@ -42,7 +42,7 @@ static void invalidate_hashes(const struct infra_sync *s, Model__GitState *unfin
   bool was_interrupted = unfinished->ms != s->started_ms;
   int64_t since_ms = was_interrupted ? unfinished->ms : s->rollbacks_since_ms;
   const json_t *hashes = was_interrupted ? NULL : s->hashes;
-  bool blocks = was_interrupted || (s->yields && push_find_rollback(s->ctx->cache, unfinished, since_ms));
+  bool blocks = was_interrupted || push_find_rollback(s->ctx->cache, unfinished, since_ms);
 
   if (blocks || s->may_have_changed)
     push_forget_changed(unfinished, hashes);

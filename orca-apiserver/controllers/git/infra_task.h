@@ -50,7 +50,6 @@ struct infra_sync {
   bool repeated;         /* it had been interrupted */
   bool stays;            /* its changes are in the cluster */
   bool may_have_changed; /* it may have changed the cluster, even if it failed */
-  bool yields;           /* it was refused or cut short, so its changes to rolled back services are blocked */
   bool omits_blocked;    /* it leaves out the projects with blocked parts */
   bool awaits_cache;     /* its record is stored, but not in the cache yet */
   bool busy, again, full, forget_host;

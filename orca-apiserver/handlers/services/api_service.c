@@ -30,6 +30,7 @@
 #include "orca-apiserver/views/volume_view.h"
 
 #define DIFF_MAX ((size_t)1 << 20)
+#define NOT_DEPLOYED 45 /* only a note in the health summary: running services are unaffected */
 
 static void summary_json(const struct api *api, struct health_summary *h, struct api_json *json) {
   char text[3 * HEALTH_TEXT_MAX];
@@ -89,6 +90,14 @@ static void service_json(const struct api *api, const struct api_view *v, struct
   api_json_object_end(json);
 }
 
+static void infra_health(struct health_summary *summary, const struct api_cache *cache) {
+  const Model__GitState *state = git_repo(cache) ? git_state(cache, NULL) : NULL;
+  const char *result = state ? PB_STR(state->result) : "";
+  if (strcmp(result, "failed") == 0 || strcmp(result, "held") == 0)
+    health_summary_add(summary, NOT_DEPLOYED, "commit %.10s of the infra repository was not deployed: see `orcactl git status`",
+                       PB_STR(state->commit));
+}
+
 void api_get_status(struct api_request *r) {
   const struct api_cache *cache = &r->api->cache;
   const char *project = api_request_query(r, "project");
@@ -135,6 +144,8 @@ void api_get_status(struct api_request *r) {
     backup_summary_json(cache, BACKUP_CLUSTER_PROJECT, BACKUP_CLUSTER_NAME, &json);
   if (!limited)
     recovery_health_summary(&h, cache);
+  if (!limited && !project)
+    infra_health(&h, cache);
   repositories_health(&h, cache, &r->who);
   operations_health_summary(&h, cache, &r->who, api_now_ms(r->api));
   backup_health_summary(&h, cache, api_now_ms(r->api), limited ? api_request_sees : NULL, r);

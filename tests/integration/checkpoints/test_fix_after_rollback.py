@@ -49,6 +49,9 @@ def test_a_fix_follows_a_rollback_during_the_rollout(cluster, repo, atomic):
     wait_for(lambda: version(cluster) == "bad", 60)
     cluster.ctl("rollback", "shop/web")
 
+    repo.wait(push(repo, {"README": "unrelated"}))
+    assert version(cluster) == "good"
+
     deploy(repo, shop("fixed", "new"))
     assert (version(cluster), version(cluster, "worker")) == ("fixed", "new")
 
@@ -72,6 +75,7 @@ def test_a_refused_push_blocks_only_its_project_until_the_fix(cluster, repo):
     deploy(repo, shop("bad", "old"))
     state = push_before_rollback(repo, shop("worse"))
     assert "could undo a rollback in project shop" in state["message"]
+    assert "of the infra repository was not deployed" in cluster.ctl("status").stdout
 
     for other in ("second", "third"):
         state = repo.wait(push(repo, bank(other)))
@@ -79,8 +83,22 @@ def test_a_refused_push_blocks_only_its_project_until_the_fix(cluster, repo):
         assert (version(cluster), version(cluster, "worker"), version(cluster, project="bank")) == ("good", "old", other)
 
     deploy(repo, shop("fixed"))
+    assert "not deployed" not in cluster.ctl("status").stdout
     assert version(cluster) == "fixed"
     wait_for(lambda: cluster.api("GET", "/api/v1/services/worker?project=shop").status == 404, 60)
+
+
+def test_a_service_that_moves_into_a_blocked_project_keeps_running(cluster, repo):
+    deploy(repo, {**shop("good"), "services/bank/service.toml": shop("first", "old")["services/shop/service.toml"]})
+    deploy(repo, shop("bad"))
+    push_before_rollback(repo, shop("worse"))
+
+    repo.wait(push(repo, {**shop("worse", "old"), **bank("second")}))
+    assert (version(cluster, project="bank"), version(cluster, "worker", "bank")) == ("second", "old")
+
+    deploy(repo, shop("fixed", "old"))
+    assert version(cluster, "worker") == "old"
+    wait_for(lambda: cluster.api("GET", "/api/v1/services/worker?project=bank").status == 404, 60)
 
 
 def test_an_inactive_profile_does_not_refuse_another_project(cluster, repo):
