@@ -5,6 +5,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/gateway/cluster_ca.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/listeners.h"
 #include "orca-apiserver/rest/lookup.h"
