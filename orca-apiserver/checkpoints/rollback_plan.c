@@ -78,7 +78,24 @@ static void add_possible_clients(struct rollback_plan *plan) {
   }
 }
 
-struct rollback_plan rollback_plan_new(const struct api_cache *cache, const struct keyring *ring, const Model__Checkpoint *checkpoint) {
+static bool ran_before_rollback(const struct workload *workload, const Model__DataRollbackWork *work) {
+  for (size_t i = 0; work && work->stopped && i < work->n_members; i++)
+    if (strcmp(work->members[i]->name, workload->name) == 0)
+      return !work->members[i]->stopped;
+
+  return !workload_is_stopped(workload);
+}
+
+static bool starts_after_switch(const struct rollback_item *item, const Model__DataRollbackWork *work) {
+  const Model__Service *service = item->workload->service;
+  if (!item->revision || (service && service->paused))
+    return false;
+
+  return !item->member->stopped || ran_before_rollback(item->workload, work);
+}
+
+struct rollback_plan rollback_plan_new(const struct api_cache *cache, const struct keyring *ring, const Model__Checkpoint *checkpoint,
+                                       const Model__DataRollbackWork *work) {
   struct rollback_plan plan = {.checkpoint = checkpoint, .all = workloads_of_project(cache, checkpoint->project)};
   workloads_link(&plan.all, ring);
   plan.items = xcalloc(plan.all.count + 1, sizeof *plan.items);
@@ -89,7 +106,7 @@ struct rollback_plan rollback_plan_new(const struct api_cache *cache, const stru
       continue;
 
     item.revision = item.member ? item.member->revision : 0;
-    item.starts = item.revision && !item.member->stopped && !(workload->service && workload->service->paused);
+    item.starts = starts_after_switch(&item, work);
     plan.items[plan.count++] = item;
   }
 

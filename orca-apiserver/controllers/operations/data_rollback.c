@@ -207,7 +207,7 @@ static int prepare(const struct operation_round *round, struct err *err) {
   if (!checkpoint)
     return err_set(err, ERR_NOT_FOUND, "checkpoint %s was deleted", work->checkpoint);
 
-  AUTO(rollback_plan_fini) struct rollback_plan plan = rollback_plan_new(round->cache, round->keyring, checkpoint);
+  AUTO(rollback_plan_fini) struct rollback_plan plan = rollback_plan_new(round->cache, round->keyring, checkpoint, round->operation->data_rollback);
   if (check_unchanged(&plan, work, err) < 0)
     return -1;
   if (!round->operation->phase)

@@ -177,7 +177,7 @@ static int make_plan(struct api_request *r, const Model__Service *service, struc
   if (volume_rollback_check(cache, service->project, checkpoint->snapshot, err) < 0)
     return -1;
 
-  *plan = rollback_plan_new(cache, &r->api->keyring, checkpoint);
+  *plan = rollback_plan_new(cache, &r->api->keyring, checkpoint, NULL);
   return rollback_plan_check(plan, &r->api->writer, &r->api->keyring, &r->who, err);
 }
 

@@ -300,6 +300,20 @@ def test_a_renamed_dependency_must_return_before_the_rollback(cluster):
 
 
 @pytest.mark.long
+def test_an_undo_keeps_a_resumed_service_running(cluster):
+    shop = Shop(cluster, "postgres")
+    shop.deploy(1)
+    shop.deploy(2)
+    cluster.ctl("pause", "shop/web")
+    output = shop.roll_back()
+    assert "stays stopped" in output and not cluster.running("shop/web")
+
+    cluster.ctl("resume", "shop/web")
+    assert "stays stopped" not in shop.undo(output)
+    assert shop.run(STATE) == NEW
+
+
+@pytest.mark.long
 def test_a_possible_client_is_restarted_by_the_rollback_and_its_undo(cluster):
     shop = Shop(cluster, "postgres")
     others = (f'[[service]]\nname = "hidden"\nimage = "{APP}"\nport = 8080\ndeploy = {{ min_ready = "0s" }}\n'

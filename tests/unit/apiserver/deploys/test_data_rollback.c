@@ -144,7 +144,8 @@ static void a_renamed_database_is_covered_and_must_return_first(void **state) {
   AUTO_FREE char *id = xstrdup(chosen(w)->id);
   call(w, "DELETE", "/api/v1/services/pg?purge", 200);
   roll_out(w, APP("postgres://db/app") "," DATABASE, ROLLED_BACK);
-  AUTO(rollback_plan_fini) struct rollback_plan plan = rollback_plan_new(&w->api.cache, &w->api.keyring, checkpoint_get(&w->api.cache, "shop", id));
+  AUTO(rollback_plan_fini)
+  struct rollback_plan plan = rollback_plan_new(&w->api.cache, &w->api.keyring, checkpoint_get(&w->api.cache, "shop", id), NULL);
   assert_true(plan.count == 3 && plan.items[0].starts && plan.items[1].starts && plan.items[2].is_possible_client);
 
   call(w, "POST", earlier, 200); /* the oldest of four, with the deleted database as a member */
