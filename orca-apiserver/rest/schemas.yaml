@@ -2676,6 +2676,7 @@ schemas:
       message: {type: string}
       time: *time
       fetch_error: {type: string}
+      delay: {type: string, description: Why new commits are not fetched}
       busy: {type: boolean}
       services: *strings
       rolled_back: *strings

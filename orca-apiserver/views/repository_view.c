@@ -8,6 +8,7 @@
 #include "common/spec/application/app_files.h"
 #include "common/spec/rollout/current.h"
 #include "common/text_elide.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/processes/process_group.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "common/string_match.h"
@@ -46,8 +47,7 @@ bool repository_commit_is_stuck(const Model__RepositoryLink *link) {
 }
 
 bool repository_awaits_recovery(const struct api_cache *cache, const Model__RepositoryLink *link) {
-  const Model__Operation *recovery = operation_newest(cache, OPERATION_RESTORE_CLUSTER);
-  return recovery && recovery->state == OPERATION(RUNNING) && link->forced <= repository_status(link)->handled;
+  return recovery_delays_deploys(cache) && link->forced <= repository_status(link)->handled;
 }
 
 const char *repository_problem(const Model__RepositoryLink *link) {
@@ -265,7 +265,7 @@ static void state_json(const struct api_cache *cache, const Model__RepositoryLin
 
   if (strcmp(state, "pending") == 0 && repository_awaits_recovery(cache, link)) {
     api_json_str(json, "state", state);
-    api_json_str(json, "message", "waiting for the cluster's restore to finish: see `orcactl operations`");
+    api_json_str(json, "message", RECOVERY_DELAY_MESSAGE);
     return;
   }
 

@@ -266,7 +266,8 @@ static void on_changed(void *arg, enum api_kind kind, const char *key, const Pro
   (void)old;
   const Model__Rollout *rollout = kind == API_ROLLOUTS ? (const void *)now : NULL; /* a first backup may follow its end */
   bool has_command = rollout && backup_is_by_command(api_spec(b->ctx->cache, PB_STR(rollout->project), PB_STR(rollout->service), rollout->revision));
-  bool always = has_command || kind == API_CLUSTER || kind == API_BACKUPS || kind == API_BACKUP_SCAN || kind == API_STORAGE || kind == API_LEADER;
+  bool always = has_command || kind == API_CLUSTER || kind == API_BACKUPS || kind == API_BACKUP_SCAN || kind == API_STORAGE || kind == API_LEADER ||
+                kind == API_CHECKPOINTS;
   bool for_runs = kind == API_VOLUMES || kind == API_NODES || kind == API_NODE_STATUS || kind == API_NODE_LINKS;
   if (!b->controller.storing && (always || (for_runs && b->runs.list)))
     controller_run_within(&b->controller, SOON);

@@ -13,6 +13,7 @@
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/gateway/node_links.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/build_records.h"
 
 #define SOON (20 * NS_PER_MS)
@@ -155,7 +156,10 @@ static bool look_at(struct builds *b, const char *project, const char *name) {
     return true;
   }
   storec_txn_free(txn);
-  if (!txn && look_due(b, spec) && build_runs_count(&b->runs, spec) < RUNS_MAX && build_run_fetch(&b->runs, spec, NULL, &err) < 0)
+
+  if (txn || !look_due(b, spec) || recovery_delays_deploys(b->ctx->cache))
+    return false;
+  if (build_runs_count(&b->runs, spec) < RUNS_MAX && build_run_fetch(&b->runs, spec, NULL, &err) < 0)
     log_warn("failed to poll a repository", "project", project, "service", name, "error", err.msg);
   return false;
 }

@@ -15,6 +15,7 @@
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/git/push_rehearsal.h"
 #include "orca-apiserver/rest/own_request.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/records.h"
 
 #define SOON (50 * NS_PER_MS)
@@ -109,12 +110,19 @@ static bool is_of_another(const struct infra_sync *s) {
   return !s->asked && !controller_leads(s->ctx);
 }
 
+/* A user's explicit deploy does not wait, since the recovery may need it. */
+static bool awaits_recovery(const struct infra_sync *s) {
+  return !s->full && recovery_delays_deploys(s->ctx->cache);
+}
+
 static void on_timer(void *arg) {
   struct infra_sync *s = arg;
   if (!s->ctx->store->is_connected(s->ctx->host)) {
     controller_run_in(&s->controller, STORE_AGAIN);
   } else if (s->awaits_cache) {
     deploy_when_cached(s);
+  } else if (!s->busy && awaits_recovery(s)) {
+    controller_run_in(&s->controller, STORE_AGAIN);
   } else if (!s->busy && is_of_another(s)) {
     controller_run_in(&s->controller, s->asked ? STORE_AGAIN : LOOK_AGAIN);
   } else if (!s->busy) {
@@ -185,7 +193,7 @@ void infra_sync_forget_host(const struct controller_set *set) {
 
 bool infra_sync_is_busy(const struct controller_set *set) {
   const struct infra_sync *s = controllers_find(set, &git_controller);
-  return s && (s->busy || s->again || (s->full && loop_timer_is_set(&s->controller.timer)));
+  return s && (s->busy || (s->again && !awaits_recovery(s)) || (s->full && loop_timer_is_set(&s->controller.timer)));
 }
 
 static void follow_settings(void *arg) {

@@ -17,6 +17,7 @@
 #include "orca-apiserver/git/registry_login.h"
 #include "orca-apiserver/images/update_actor.h"
 #include "orca-apiserver/rehearsals/image_rehearsal.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/checkpoints/checkpoint_records.h"
 
 #define EVERY (5 * NS_PER_SEC) /* looks which services are due, in the cache alone */
@@ -152,7 +153,8 @@ static void on_timer(void *arg) {
   struct image_updates *u = arg;
   const struct controller_context *ctx = u->ctx;
   struct api_records all = api_records(ctx->cache, API_SERVICES);
-  for (const Model__Service *s; ctx->store->is_connected(ctx->host) && controller_leads(ctx) && (s = api_next(&all));) {
+  bool may_update = ctx->store->is_connected(ctx->host) && controller_leads(ctx) && !recovery_delays_deploys(ctx->cache);
+  for (const Model__Service *s; may_update && (s = api_next(&all));) {
     const Model__ServiceSpec *spec = spec_of(ctx->cache, s);
     struct err err;
     if (!spec || !is_due(u, s, spec))

@@ -132,7 +132,7 @@ static int check_cluster(const struct api_cache *cache, const Model__Operation *
   if (outdated)
     return err_set(err, ERR_CONFLICT, "could not rehearse: node %s runs an earlier release: finish `orcactl update`", outdated);
   if (cluster_is_held(cache))
-    return err_set(err, ERR_CONFLICT, "could not rehearse: the cluster is on hold after a restore: run `orcactl backup restore --all`");
+    return err_set(err, ERR_CONFLICT, "could not rehearse: the cluster is on hold after a restore: see `orcactl status`");
   return operation_check_capacity(cache, operation, err);
 }
 

@@ -12,6 +12,7 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 
 static void state_json(const struct api *api, struct api_json *json) {
   static const Model__GitState none = MODEL__GIT_STATE__INIT;
@@ -23,6 +24,8 @@ static void state_json(const struct api *api, struct api_json *json) {
   api_json_str(json, "subject", PB_STR(state->subject));
   api_json_str(json, "result", PB_STR(state->result));
   api_json_str(json, "message", PB_STR(state->message));
+  if (repo && recovery_delays_deploys(&api->cache))
+    api_json_str(json, "delay", RECOVERY_DELAY_MESSAGE);
   api_json_time(json, "time", state->ms);
   api_json_str(json, "fetch_error", PB_STR(state->fetch_error));
   api_json_bool(json, "busy", infra_sync_is_busy(&api->controllers));

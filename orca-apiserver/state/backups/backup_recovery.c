@@ -317,6 +317,11 @@ const Model__Operation *recovery_unfinished(const struct api_cache *cache) {
   return operation && operation_is_open(operation) ? operation : NULL;
 }
 
+bool recovery_delays_deploys(const struct api_cache *cache) {
+  const Model__Operation *recovery = operation_newest(cache, OPERATION_RESTORE_CLUSTER);
+  return cluster_is_held(cache) || (recovery && recovery->state == OPERATION(RUNNING));
+}
+
 bool recovery_volume_is_new(const Model__Operation *recovery, const Model__VolumeRecord *volume) {
   const Model__VolumeCopy *copy = volume_current(volume);
   return copy && copy->since_ms >= recovery->created_ms && volume->state != MODEL__VOLUME_STATE__VOLUME_LOST;

@@ -413,7 +413,7 @@ int64_t backup_overdue_ms(const struct api_cache *cache, const char *project, co
   return next * 1000;
 }
 
-/* Returns the time of the first deploy, data rollback, new volume, secret or user change after since_ms, or INT64_MAX. Temporary projects and
+/* Returns the time of the first deploy, new volume, secret or user change after since_ms, or INT64_MAX. Temporary projects and
  * one-off tasks do not count. */
 static int64_t first_change_after(const struct api_cache *cache, int64_t since_ms) {
   const Model__Wanted *users = api_record_at(cache, API_USERS_CHANGED, KEY_USERS_CHANGED, NULL);
@@ -427,11 +427,6 @@ static int64_t first_change_after(const struct api_cache *cache, int64_t since_m
     if (!job || !job->task)
       first = revision->created_ms;
   }
-
-  struct api_records checkpoints = api_records(cache, API_CHECKPOINTS);
-  for (const Model__Checkpoint *undo; (undo = api_next(&checkpoints));)
-    if (undo->restored && undo->created_ms > since_ms && undo->created_ms < first)
-      first = undo->created_ms;
 
   struct api_records volumes = api_records(cache, API_VOLUMES);
   for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
@@ -449,8 +444,17 @@ static int64_t first_change_after(const struct api_cache *cache, int64_t since_m
 
 /* Without this, a recovery would start yesterday's revisions on data that today's have migrated. */
 static int64_t due_after_change_ms(const struct api_cache *cache, const Model__Backup *last) {
+  if (!last->ended_ms)
+    return INT64_MAX;
+
+  /* A state from before a data rollback would deploy the rejected commit again. */
+  struct api_records checkpoints = api_records(cache, API_CHECKPOINTS);
+  for (const Model__Checkpoint *undo; (undo = api_next(&checkpoints));)
+    if (undo->restored && undo->created_ms > last->requested_ms)
+      return undo->created_ms;
+
   int64_t changed_ms = first_change_after(cache, last->requested_ms);
-  if (changed_ms == INT64_MAX || !last->ended_ms)
+  if (changed_ms == INT64_MAX)
     return INT64_MAX;
 
   /* A backup that was made after the change may not work with the saved secrets and images. */

@@ -92,7 +92,7 @@ int snapshot_check_volume(const struct api_cache *cache, const Model__VolumeReco
   volume_record_id(id, record);
 
   if (cluster_is_held(cache))
-    return err_set(err, ERR_CONFLICT, "the restored cluster is on hold: run `orcactl backup restore --all` to continue");
+    return err_set(err, ERR_CONFLICT, "the restored cluster is on hold: see `orcactl status`");
   if (record->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED)
     return err_set(err, ERR_UNPROCESSABLE, "volume %s is shared between nodes, so orca cannot snapshot it: use a volume without `shared`", id);
   if (record->state != MODEL__VOLUME_STATE__VOLUME_READY) {

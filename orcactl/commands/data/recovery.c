@@ -116,7 +116,8 @@ static void print_state_age(const json_t *plan) {
   const char *saved = json_text(plan, "state_saved");
   if (strlen(saved) > 11)
     view_say(stdout, "The cluster's state is from %.10s %.8s UTC (%s). Repeat any later deploys and secret changes.", saved, saved + 11, WHEN(saved));
-  view_say(stdout, "After the restore, connected application repositories deploy their newest commit, including its release command.");
+  view_say(stdout, "After the restore, the infra repository and application repositories deploy their newest commit, including its release "
+                   "command. Revert any bad commit first.");
 }
 
 static void print_images(const json_t *plan) {

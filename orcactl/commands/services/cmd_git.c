@@ -52,6 +52,7 @@ static int print_state(struct ctl *ctl, const json_t *state) {
   print_result(state);
   view_line("Cause", json_text(state, "message"));
   view_line("Time", WHEN(json_text(state, "time")));
+  view_line("New commits", json_text(state, "delay"));
   view_line("Fetch error", json_text(state, "fetch_error"));
   return bad ? CTL_FAILED : CTL_OK;
 }

@@ -11,6 +11,8 @@ from accounts.totp import TotpApp
 from backups import backups, container, deploy, inside, local, read, service, settings, write
 from databases.engines import Database
 from orca import BIN, Cluster, busybox_image, destroy_volumes, docker, wait_for
+from servers.git_host import GitHost
+from writers import Repository
 
 IMAGE = f"orca-test/keeper-{os.getpid()}:1"
 SERVICE = f'''[[service]]
@@ -432,3 +434,64 @@ def test_a_backup_in_a_damaged_repository_is_not_complete_when_a_scan_finds_it(c
     assert backups(c)[1]["state"] == before != "complete"
     assert "saved to a repository that had failed its integrity check" in said, said
     assert "may reuse damaged data" in c.ctl("backup", "create", "shop/db", check=False, timeout=200).stderr
+
+
+def migrating(command):
+    return service(IMAGE, more=f'deploy = {{ checkpoint = true }}\nrelease = {{ command = ["sh", "-c", "{command}"] }}')
+
+
+def back_up_git_shop(c, repo):
+    """Returns the recovery key."""
+    url = c.api("GET", "/api/v1/git").json()["repo"]
+    repo.checkout.push({"cluster.toml": settings(local(c.dir / "disk"), more='verify = "never"') + f'[git]\nrepo = "{url}"\n'})
+    repo.push(migrating("true"))
+    write(c, "precious")
+    c.ctl("backup", "create", "shop/db")
+    return c.ctl("backup", "key").stdout.split()[0]
+
+
+@pytest.mark.long
+def test_the_infra_repository_waits_for_the_recovery(cluster, tmp_path):
+    c = cluster
+    with GitHost() as host:
+        repo = Repository(c, host, tmp_path / "repo")
+        key = back_up_git_shop(c, repo)
+        lose_master(c)
+        repo.checkout.push({"services/shop/service.toml": migrating("echo damaged >/data/words")})
+
+        return_held(c, key)
+        c.ctl("webhooks", "test", repo.hook)
+        assert "Revert any bad commit" in c.ctl("backup", "restore", "--all", check=False).stdout
+        assert "waiting for the cluster's restore" in c.ctl("git", "status").stdout
+
+        fix = repo.checkout.push({"services/shop/service.toml": migrating("echo fixed >>/data/words")})
+        c.ctl("backup", "restore", "--all", "--yes")
+        assert repo.wait(fix)["result"] == "deployed"
+        assert read(c).split() == ["precious", "fixed"]
+
+
+@pytest.mark.long
+def test_a_recovery_keeps_a_recent_data_rollback(cluster, tmp_path):
+    c = cluster
+    with GitHost() as host:
+        repo = Repository(c, host, tmp_path / "repo")
+        key = back_up_git_shop(c, repo)
+        repo.push(migrating("echo damaged >/data/words"))
+        assert read(c) == "damaged"
+
+        c.ctl("rollback", "shop/db", "--with-data", "--yes", timeout=120)
+        [undo] = [one for one in c.api("GET", "/api/v1/checkpoints").json()["checkpoints"] if one["kind"] == "undo"]
+
+        def is_saved():
+            listed = c.api("GET", "/api/v1/backups").json()["backups"]
+            return any(one["project"] == "_" and one["state"] == "complete" and one["requested"] >= undo["time"] for one in listed)
+
+        wait_for(is_saved, 120, every=0.5, message="a backup of the cluster after the rollback")
+        lose_master(c)
+
+        return_held(c, key)
+        c.ctl("backup", "restore", "--all", "--yes")
+        unrelated = repo.checkout.push({"README.md": "changed"})
+        c.ctl("webhooks", "test", repo.hook)
+        repo.wait(unrelated)
+        assert read(c) == "precious"
