@@ -40,6 +40,7 @@ struct store_link {
   api_state_lost_fn *state_lost;
   struct loop_timer again;
   bool bootstrapping; /* a transaction of bootstrap() is in flight */
+  bool awaits_hold;   /* the cache has a restored state, which nothing may use before the cluster is on hold */
   bool marked;        /* state_mark_existed() was called */
   struct store_members members;
 };
@@ -207,7 +208,16 @@ static int hold_restored_state(const struct api *api, struct storec_txn *txn, st
   return 0;
 }
 
+static bool needs_hold(const struct api *api) {
+  struct err err;
+  struct storec_txn *txn = storec_txn_new();
+  bool needed = hold_restored_state(api, txn, &err) < 0 || storec_txn_ops(txn); /* bootstrap() reports the error */
+  storec_txn_free(txn);
+  return needed && !cluster_is_held(&api->cache);
+}
+
 static void bootstrap(void *arg);
+static void on_synced(void *arg, uint64_t revision);
 
 static void schedule_bootstrap(struct store_link *link, const struct err *why) {
   log_warn("could not initialize the cluster's records yet", "why", why->msg);
@@ -242,7 +252,12 @@ static void bootstrap(void *arg) {
   struct store_link *link = arg;
   struct api *api = link->api;
   struct err err;
-  if (link->bootstrapping || !api->store_connected)
+  if (link->awaits_hold && !needs_hold(api)) {
+    on_synced(link, api->cache.revision);
+    return;
+  }
+
+  if (link->bootstrapping || !(api->store_connected || link->awaits_hold))
     return; /* on_synced() calls it again */
   struct storec_txn *txn = storec_txn_new();
   if (bootstrap_node(api, txn, &err) < 0 || bootstrap_master(api, txn, &err) < 0 || bootstrap_token(api, txn, &err) < 0 ||
@@ -336,12 +351,20 @@ static void on_synced(void *arg, uint64_t revision) {
   struct api *api = link->api;
   struct err err;
   log_info("connected to the store", "revision", log_u64(revision));
-  api->synced = api->store_connected = true;
+  link->awaits_hold = needs_hold(api);
+  api->store_connected = !link->awaits_hold;
+  api->synced |= api->store_connected;
+
   apply_cluster_settings(api);
   if (master_keys_drop_retired(api, &err) < 0)
     log_error("a retired master key could not be deleted", "error", err.msg);
   take_keys(api);
   on_revision(link, revision);
+  if (link->awaits_hold) {
+    bootstrap(link);
+    return;
+  }
+
   controllers_synced(&api->controllers);
   bootstrap(link);
   store_members_check(&link->members);
@@ -349,7 +372,9 @@ static void on_synced(void *arg, uint64_t revision) {
 }
 
 static void on_lost(void *arg, const struct err *why) {
-  struct api *api = ((struct store_link *)arg)->api;
+  struct store_link *link = arg;
+  struct api *api = link->api;
+  link->awaits_hold = false;
   text_format_elided(api->not_ready_reason, sizeof api->not_ready_reason, "the store is not reachable: %s", why->msg);
   if (api->store_connected)
     log_warn("lost the connection to the store", "why", why->msg);
@@ -412,7 +437,7 @@ void store_link_close(struct store_link *link) {
   if (!link)
     return;
   struct api *api = link->api;
-  api->store_connected = false;
+  api->store_connected = link->awaits_hold = false;
   storec_mirror_free(link->mirror);
   api->barrier.mirror = NULL;
   gateway_release(api->gateway);
