@@ -10,10 +10,9 @@
 
 #define AT_ONCE 16u
 #define WAITING_MAX 256u
-#define TAIL 64u              /* lines to read; they may include lines of the next run */
-#define LATE (40 * NS_PER_MS) /* Docker may timestamp the last lines after the exit; the next start takes longer than this */
-#define TIMEOUT (2 * NS_PER_SEC)
-#define JOB_TIMEOUT (10 * NS_PER_SEC)  /* no restart waits for a job's lines, and they may be its only error report */
+#define TAIL 64u                       /* lines to read; they may include lines of the next run */
+#define LATE (40 * NS_PER_MS)          /* Docker may timestamp the last lines after the exit; the next start takes longer than this */
+#define TIMEOUT (10 * NS_PER_SEC)      /* the read can wait for a concurrent restart of the container */
 #define TURN_TIMEOUT (10 * NS_PER_SEC) /* of a queued read: the container is not removed meanwhile */
 
 /* ---- the text ---- */
@@ -137,11 +136,6 @@ static void on_timeout(void *arg) {
   finish(arg);
 }
 
-static int64_t read_timeout(const struct reading *r) {
-  const struct agent_instance *i = agent_core_find(r->all->agent->core, r->act.instance);
-  return i && agent_instance_is_job(i) ? JOB_TIMEOUT : TIMEOUT;
-}
-
 static void begin(struct reading *r) {
   static const struct docker_logs_ops ops = {on_readable, on_done};
   struct agent_context *agent = r->all->agent;
@@ -154,7 +148,7 @@ static void begin(struct reading *r) {
   if (!r->logs)
     finish(r);
   else
-    loop_timer_in(agent->loop, &r->timer, read_timeout(r));
+    loop_timer_in(agent->loop, &r->timer, TIMEOUT);
 }
 
 static void on_turn(void *arg) {

@@ -21,7 +21,7 @@ struct log_tail;
 
 struct log_tail *log_tail_open(struct agent_context *agent);
 void log_tail_close(struct log_tail *w);
-/* Carries out AGENT_ACT_LOG_TAIL. The result is AGENT_EV_LOG_TAIL within 2 s (10 s for a job), plus 10 s if many containers end at once. */
+/* Carries out AGENT_ACT_LOG_TAIL. The result is AGENT_EV_LOG_TAIL within 10 s, plus 10 s if many containers end at once. */
 void log_tail_read(struct log_tail *w, const struct agent_action *act);
 
 #endif
