@@ -209,11 +209,9 @@ static int hold_restored_state(const struct api *api, struct storec_txn *txn, st
 }
 
 static bool needs_hold(const struct api *api) {
-  struct err err;
-  struct storec_txn *txn = storec_txn_new();
-  bool needed = hold_restored_state(api, txn, &err) < 0 || storec_txn_ops(txn); /* bootstrap() reports the error */
-  storec_txn_free(txn);
-  return needed && !cluster_is_held(&api->cache);
+  char path[PATH_MAX];
+  snprintf(path, sizeof path, "%s/" RESTORED_STATE_FILE, api->config->key_dir);
+  return !cluster_is_held(&api->cache) && (access(path, F_OK) == 0 || errno != ENOENT); /* bootstrap() reports the error */
 }
 
 static void bootstrap(void *arg);
@@ -221,6 +219,9 @@ static void on_synced(void *arg, uint64_t revision);
 
 static void schedule_bootstrap(struct store_link *link, const struct err *why) {
   log_warn("could not initialize the cluster's records yet", "why", why->msg);
+  if (link->awaits_hold)
+    text_format_elided(link->api->not_ready_reason, sizeof link->api->not_ready_reason, "cannot put the restored cluster on hold: %s", why->msg);
+
   loop_timer_in(link->api->loop, &link->again, AGAIN);
 }
 

@@ -28,7 +28,7 @@ struct rollback_plan {
 /* Returns the service's checkpoint with this ID, or for NULL the one from before its last deploy and any failed attempts at it. NULL: err. */
 const Model__Checkpoint *rollback_choose_checkpoint(const struct api_cache *cache, const Model__Service *service, const char *id, struct err *err);
 
-/* work: of the running rollback, or NULL before it. */
+/* work: the running rollback's state, or NULL before it starts. */
 struct rollback_plan rollback_plan_new(const struct api_cache *cache, const struct keyring *ring, const Model__Checkpoint *checkpoint,
                                        const Model__DataRollbackWork *work);
 void rollback_plan_fini(struct rollback_plan *plan);

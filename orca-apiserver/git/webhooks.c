@@ -15,6 +15,7 @@
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/git/push_requests.h"
 #include "orca-apiserver/rehearsals/image_rehearsal.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 
@@ -129,6 +130,9 @@ static int redeploy(struct api_write *w, const Model__Webhook *hook, struct webh
              old->leaving ? "being removed" : "stopped: start it, then repeat the delivery or run `orcactl redeploy`");
     return 1;
   }
+
+  if (recovery_delays_deploys(cache))
+    return err_set(err, ERR_UNAVAILABLE, "the cluster is being restored: repeat the delivery afterward, or run `orcactl redeploy`");
 
   const struct image_rehearsal rehearsal = {.project = old->project, .name = old->name, .actor = w->request->who.name};
   if (image_rehearsal_start(&w->api->writer, &w->api->keyring, &rehearsal, txn)) {

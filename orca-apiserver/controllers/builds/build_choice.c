@@ -8,6 +8,7 @@
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/git/builder_choice.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/build_bases.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/image_copies.h"
@@ -48,10 +49,21 @@ bool build_is_due(const struct api_cache *cache, const Model__ServiceSpec *spec)
   return true;
 }
 
-bool build_must_replace_image(const struct api_cache *cache, const Model__ServiceSpec *spec, int64_t now_ms) {
+static bool image_is_lost(const struct api_cache *cache, const Model__ServiceSpec *spec) {
   const char *id = built_image_id(PB_STR(spec->image));
   const Model__ImageCopies *copies = id ? image_copies_get(cache, id) : NULL;
-  if (!copies || image_source(cache, copies, "") || cluster_is_held(cache))
+  return copies && !image_source(cache, copies, "") && !cluster_is_held(cache);
+}
+
+bool build_awaits_recovery(const struct api_cache *cache, const Model__Build *build, const Model__ServiceSpec *spec) {
+  if (strcmp(PB_STR(build->by), "webhook") != 0 || !recovery_delays_deploys(cache))
+    return false;
+
+  return !spec || !image_is_lost(cache, spec);
+}
+
+bool build_must_replace_image(const struct api_cache *cache, const Model__ServiceSpec *spec, int64_t now_ms) {
+  if (!image_is_lost(cache, spec))
     return false;
 
   /* After a rollback the branch has the code that was rolled back, which must not return automatically. */

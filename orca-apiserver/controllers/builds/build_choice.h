@@ -19,4 +19,7 @@ const char *build_choose_node(const struct api_cache *cache, const Model__Servic
 /* Whether the image of the build is for an architecture that the spec would be built for. */
 bool build_fits(const struct api_cache *cache, const Model__ServiceSpec *spec, const Model__Build *build);
 
+/* Returns whether a push's build stays queued during a recovery. One that replaces a lost image does not. spec may be NULL. */
+bool build_awaits_recovery(const struct api_cache *cache, const Model__Build *build, const Model__ServiceSpec *spec);
+
 #endif

@@ -115,7 +115,7 @@ static bool take_record(struct builds *b, const struct api_smap_entry *entry) {
   /* The run starts before the record is stored. That write may have failed, or may not be in the cache yet. */
   if (build_runs_has(&b->runs, build->project, build->service, build->number))
     return put_record(b, entry, NULL);
-  if (build_runs_count(&b->runs, spec) >= RUNS_MAX)
+  if (build_runs_count(&b->runs, spec) >= RUNS_MAX || build_awaits_recovery(b->ctx->cache, build, spec))
     return false;
 
   Model__Build record = *build;

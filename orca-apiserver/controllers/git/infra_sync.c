@@ -112,7 +112,8 @@ static bool is_of_another(const struct infra_sync *s) {
 
 /* A user's explicit deploy does not wait, since the recovery may need it. */
 static bool awaits_recovery(const struct infra_sync *s) {
-  return !s->full && recovery_delays_deploys(s->ctx->cache);
+  bool is_explicit = s->whole_asked || (s->full && *s->confirmed);
+  return !is_explicit && recovery_delays_deploys(s->ctx->cache);
 }
 
 static void on_timer(void *arg) {
@@ -193,7 +194,11 @@ void infra_sync_forget_host(const struct controller_set *set) {
 
 bool infra_sync_is_busy(const struct controller_set *set) {
   const struct infra_sync *s = controllers_find(set, &git_controller);
-  return s && (s->busy || (s->again && !awaits_recovery(s)) || (s->full && loop_timer_is_set(&s->controller.timer)));
+  if (!s)
+    return false;
+
+  bool is_due = s->again || (s->full && loop_timer_is_set(&s->controller.timer));
+  return s->busy || (is_due && !awaits_recovery(s));
 }
 
 static void follow_settings(void *arg) {

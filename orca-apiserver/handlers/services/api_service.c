@@ -95,7 +95,7 @@ static void infra_health(struct health_summary *summary, const struct api_cache 
   const Model__GitState *state = git_repo(cache) ? git_state(cache, NULL) : NULL;
   const char *result = state ? PB_STR(state->result) : "";
   if (strcmp(result, "failed") == 0 || strcmp(result, "held") == 0)
-    health_summary_add(summary, NOT_DEPLOYED, "commit %.10s of the infra repository was not deployed: see `orcactl git status`",
+    health_summary_add(summary, NOT_DEPLOYED, "commit %.10s of the infra repository was not fully deployed: see `orcactl git status`",
                        PB_STR(state->commit));
 }
 

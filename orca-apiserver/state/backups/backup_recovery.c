@@ -318,8 +318,18 @@ const Model__Operation *recovery_unfinished(const struct api_cache *cache) {
 }
 
 bool recovery_delays_deploys(const struct api_cache *cache) {
-  const Model__Operation *recovery = operation_newest(cache, OPERATION_RESTORE_CLUSTER);
-  return cluster_is_held(cache) || (recovery && recovery->state == OPERATION(RUNNING));
+  const Model__Operation *recovery = recovery_unfinished(cache);
+  if (cluster_is_held(cache) || (recovery && recovery->state == OPERATION(RUNNING)))
+    return true;
+
+  /* If only a service has failed, a push may be the remedy. */
+  for (size_t i = 0; recovery && i < recovery->n_steps; i++) {
+    const Model__OperationStep *step = recovery->steps[i];
+    bool restores_data = strcmp(step->kind, RECOVERY_STEP_VOLUMES) == 0 || strcmp(step->kind, RECOVERY_STEP_DATABASE) == 0;
+    if (restores_data && step->state != OPERATION(SUCCEEDED))
+      return true;
+  }
+  return false;
 }
 
 bool recovery_volume_is_new(const Model__Operation *recovery, const Model__VolumeRecord *volume) {

@@ -54,7 +54,8 @@ void recovery_release(struct volume_edit *edit, const struct recovery_plan *plan
 #define RECOVERY_STEP_ROLLBACK "rollback" /* likewise; reports a service or job that a data rollback leaves stopped */
 #define RECOVERY_STEP_MISMATCH "mismatch" /* subject: the ID of a restored backup that may not match the deployed revisions */
 
-/* Returns whether the cluster is on hold or a recovery is running. Automatic deploys wait, so that no migration meets partly restored data. */
+/* Returns whether the cluster is on hold, or a recovery is running or has failed to restore data. Automatic deploys wait, so that no migration meets
+ * partly restored data. */
 bool recovery_delays_deploys(const struct api_cache *cache);
 #define RECOVERY_DELAY_MESSAGE "waiting for the cluster's restore to finish: see `orcactl status`"
 

@@ -453,6 +453,12 @@ static int64_t due_after_change_ms(const struct api_cache *cache, const Model__B
     if (undo->restored && undo->created_ms > last->requested_ms)
       return undo->created_ms;
 
+  /* That backup may precede the switch of the volumes. */
+  struct api_records operations = api_records(cache, API_OPERATIONS);
+  for (const Model__Operation *operation; (operation = api_next(&operations));)
+    if (operation->data_rollback && operation->irreversible && operation->ended_ms > last->requested_ms)
+      return operation->ended_ms;
+
   int64_t changed_ms = first_change_after(cache, last->requested_ms);
   if (changed_ms == INT64_MAX)
     return INT64_MAX;

@@ -75,7 +75,7 @@ def test_a_refused_push_blocks_only_its_project_until_the_fix(cluster, repo):
     deploy(repo, shop("bad", "old"))
     state = push_before_rollback(repo, shop("worse"))
     assert "could undo a rollback in project shop" in state["message"]
-    assert "of the infra repository was not deployed" in cluster.ctl("status").stdout
+    assert "of the infra repository was not fully deployed" in cluster.ctl("status").stdout
 
     for other in ("second", "third"):
         state = repo.wait(push(repo, bank(other)))
@@ -83,7 +83,7 @@ def test_a_refused_push_blocks_only_its_project_until_the_fix(cluster, repo):
         assert (version(cluster), version(cluster, "worker"), version(cluster, project="bank")) == ("good", "old", other)
 
     deploy(repo, shop("fixed"))
-    assert "not deployed" not in cluster.ctl("status").stdout
+    assert "infra repository" not in cluster.ctl("status").stdout
     assert version(cluster) == "fixed"
     wait_for(lambda: cluster.api("GET", "/api/v1/services/worker?project=shop").status == 404, 60)
 

@@ -3,6 +3,7 @@
 
 #include "common/cleanup.h"
 #include "common/spec/spec.h"
+#include "orca-apiserver/controllers/builds/build_choice.h"
 #include "orca-apiserver/controllers/operations/operation_kind.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
@@ -304,17 +305,39 @@ static void test_a_data_rollback_makes_a_backup_of_the_state_due(void **state) {
   undo.restored = TEXT("a");
   PB_SET(&undo, created_ms, saved + HOUR);
   put(w, KEY_CHECKPOINTS "shop/b", &undo.base);
-  assert_int_equal(backup_cluster_due_ms(&w->api.cache), saved + HOUR + 60000);
+  assert_int_equal(backup_cluster_due_ms(&w->api.cache), saved + HOUR);
+  world_free(w);
+}
+
+static void test_pushes_wait_until_the_data_is_restored(void **state) {
+  (void)state;
+  struct world *w = lost_database();
+  const Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  const Model__Build pushed = {.by = TEXT("webhook")}, manual = {.by = TEXT("admin")};
+
+  confirm_plan(w);
+  advance(w, 0);
+  assert_true(build_awaits_recovery(&w->api.cache, &pushed, &spec));
+  assert_false(build_awaits_recovery(&w->api.cache, &manual, &spec));
+
+  assert_int_equal(advance(w, 2 * DAY)->state, OPERATION(FAILED));
+  assert_true(recovery_delays_deploys(&w->api.cache));
   world_free(w);
 }
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_a_new_user_makes_a_backup_of_the_state_due),       cmocka_unit_test(test_a_data_rollback_makes_a_backup_of_the_state_due),
-      cmocka_unit_test(test_an_assigned_member_is_not_advised_to_start_empty), cmocka_unit_test(test_members_get_volumes_as_servers_join),
-      cmocka_unit_test(test_a_new_member_restores_the_end_of_its_own_archive), cmocka_unit_test(test_the_archive_never_replaces_a_surviving_member),
-      cmocka_unit_test(test_readiness_from_before_the_loss_does_not_count),    cmocka_unit_test(test_a_deploy_makes_a_backup_of_the_state_due),
-      cmocka_unit_test(test_a_retry_keeps_a_reset_volume_whose_node_is_down),  cmocka_unit_test(test_a_retry_keeps_a_reset_member_whose_node_is_down),
+      cmocka_unit_test(test_pushes_wait_until_the_data_is_restored),
+      cmocka_unit_test(test_a_new_user_makes_a_backup_of_the_state_due),
+      cmocka_unit_test(test_a_data_rollback_makes_a_backup_of_the_state_due),
+      cmocka_unit_test(test_an_assigned_member_is_not_advised_to_start_empty),
+      cmocka_unit_test(test_members_get_volumes_as_servers_join),
+      cmocka_unit_test(test_a_new_member_restores_the_end_of_its_own_archive),
+      cmocka_unit_test(test_the_archive_never_replaces_a_surviving_member),
+      cmocka_unit_test(test_readiness_from_before_the_loss_does_not_count),
+      cmocka_unit_test(test_a_deploy_makes_a_backup_of_the_state_due),
+      cmocka_unit_test(test_a_retry_keeps_a_reset_volume_whose_node_is_down),
+      cmocka_unit_test(test_a_retry_keeps_a_reset_member_whose_node_is_down),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
