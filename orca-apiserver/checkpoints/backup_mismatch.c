@@ -73,9 +73,13 @@ static bool predates_deleted_undo(const struct api_cache *cache, const Model__Ba
 
 static const Model__Backup *best_alternative(const struct api_cache *cache, const Model__Backup *backup) {
   const Model__Backup *best = NULL;
-  struct api_records all = api_records_of(cache, API_BACKUPS, backup->project, backup->service);
+  struct api_records all = api_records_of_project(cache, API_BACKUPS, backup->project);
 
   for (const Model__Backup *other; (other = api_next(&all));) {
+    /* Another service can share the volumes, but its backup must not replace any others. */
+    if (strcmp(other->service, backup->service) != 0 && other->n_volumes != backup->n_volumes)
+      continue;
+
     bool fits = recovery_can_replace(cache, other, backup, backup->volumes, backup->n_volumes);
     if (fits && !discarded_by(cache, backup, other->ended_ms) && recovery_prefers(cache, other, best))
       best = other;
@@ -154,7 +158,7 @@ char *backup_mismatch(const struct api_cache *cache, const struct keyring *ring,
   buf_printf(&text, "it contains data that the rollback of %s/%s to checkpoint %s discarded: ", backup->project, backup->service, undo->restored);
   const Model__Backup *other = best_alternative(cache, backup);
   if (!other)
-    return xasprintf("%sno backup predates that checkpoint, so repair the data or deploy the version that matches it", buf_str(&text));
+    return xasprintf("%sno backup of the same volumes predates that checkpoint, so repair the data or deploy the version that matches it", buf_str(&text));
 
   char id[BACKUP_ID_MAX];
   backup_id(other, id);

@@ -29,7 +29,13 @@ static void only_discarded_periods_mismatch(void **state) {
   struct world *w = *state;
   put_checkpoint(w, "deploy", 2, NULL);
   put_checkpoint(w, "undo", 4, "deploy");
-  expect_mismatch(w, 3, "shop/db to checkpoint deploy discarded: no backup predates");
+  expect_mismatch(w, 3, "shop/db to checkpoint deploy discarded: no backup of the same volumes predates");
+
+  Model__Backup *shared = new_backup(1, HOUR / 2, "bbbbbbbb");
+  api_set_text(&shared->service, "worker");
+  put_backup(w, shared);
+  expect_mismatch(w, 3, "`orcactl backup restore shop.worker.1`");
+
   expect_mismatch(w, 1, NULL);
   expect_mismatch(w, 3, "`orcactl backup restore shop.db.1`");
   expect_mismatch(w, 5, NULL);
