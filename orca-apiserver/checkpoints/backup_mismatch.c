@@ -158,7 +158,8 @@ char *backup_mismatch(const struct api_cache *cache, const struct keyring *ring,
   buf_printf(&text, "it contains data that the rollback of %s/%s to checkpoint %s discarded: ", backup->project, backup->service, undo->restored);
   const Model__Backup *other = best_alternative(cache, backup);
   if (!other)
-    return xasprintf("%sno backup of the same volumes predates that checkpoint, so repair the data or deploy the version that matches it", buf_str(&text));
+    return xasprintf("%sno backup of the same volumes predates that checkpoint, so repair the data or deploy the version that matches it",
+                     buf_str(&text));
 
   char id[BACKUP_ID_MAX];
   backup_id(other, id);

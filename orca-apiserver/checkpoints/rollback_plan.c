@@ -107,6 +107,7 @@ struct rollback_plan rollback_plan_new(const struct api_cache *cache, const stru
 
     item.revision = item.member ? item.member->revision : 0;
     item.starts = starts_after_switch(&item, work);
+    item.resumes = item.starts && !ran_before_rollback(workload, work);
     plan.items[plan.count++] = item;
   }
 
@@ -370,6 +371,8 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
       return err_set(err, cause.code, "%s/%s cannot return to revision %" PRIu64 ": %s", plan->all.project, item->workload->name, item->revision,
                      cause.msg);
 
+    if (item->resumes)
+      add_note(plan, xasprintf("%s was stopped after the checkpoint, and is started again", item->workload->name));
     if (item->is_recreated)
       add_note(plan, xasprintf("%s was recreated, so it runs its current revision on the restored data", item->workload->name));
     checkpoint_find_uncovered(&plan->all, item->workload, plan->checkpoint, &plan->uncovered);

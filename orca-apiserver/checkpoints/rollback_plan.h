@@ -12,6 +12,7 @@ struct rollback_item {
   uint64_t revision;                     /* that it returns to; 0: none matches the data */
   const Model__ServiceSpec *missing;     /* a deleted service that this revision needs, or NULL */
   bool starts;
+  bool resumes;            /* it starts although it was stopped before the rollback */
   bool is_recreated;       /* it replaces a deleted dependency, and keeps its current revision */
   bool is_possible_client; /* it may name a restored database in its image or a volume, so it is restarted, but not rolled back */
 };

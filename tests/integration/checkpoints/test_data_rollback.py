@@ -309,8 +309,12 @@ def test_an_undo_keeps_a_resumed_service_running(cluster):
     assert "stays stopped" in output and not cluster.running("shop/web")
 
     cluster.ctl("resume", "shop/web")
-    assert "stays stopped" not in shop.undo(output)
+    output = shop.undo(output)
+    assert "stays stopped" not in output and "started again" not in output
     assert shop.run(STATE) == NEW
+
+    cluster.ctl("stop", "shop/web")
+    assert "web was stopped after the checkpoint, and is started again" in shop.undo(output)
 
 
 @pytest.mark.long
