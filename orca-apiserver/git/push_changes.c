@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/spec/pairs.h"
@@ -101,13 +102,18 @@ void push_remember(Model__GitState *state, json_t *hashes) {
   }
 }
 
+char *push_placeholder(const char *word, const json_t *hashes, const Model__Pair *part) {
+  return hashes ? xasprintf("%s %s", word, json_text(hashes, part->key)) : xstrdup(word);
+}
+
 bool push_is_blocked(const Model__Pair *part) {
   return starts_with(PB_STR(part->value), PUSH_HASH_BLOCKED);
 }
 
 void push_forget_changed(Model__GitState *state, const json_t *hashes) {
   for (size_t i = 0; i < state->n_services; i++)
-    if (!pairs_find(state->deployed, state->n_deployed, state->services[i]))
+    if (!pairs_find(state->deployed, state->n_deployed, state->services[i]) &&
+        !names_contain(state->unchanged, state->n_unchanged, state->services[i]))
       spec_pairs_add(&state->base, "deployed", state->services[i], PUSH_HASH_UNKNOWN);
 
   for (size_t i = 0; i < state->n_deployed; i++) {
@@ -116,8 +122,11 @@ void push_forget_changed(Model__GitState *state, const json_t *hashes) {
       continue;
 
     bool is_same = strcmp(json_text(hashes, PB_STR(part->key)), PB_STR(part->value)) == 0;
-    if (!is_same && !names_contain(state->unchanged, state->n_unchanged, PB_STR(part->key)))
-      api_set_text(&part->value, PUSH_HASH_UNKNOWN);
+    if (is_same || names_contain(state->unchanged, state->n_unchanged, PB_STR(part->key)))
+      continue;
+
+    AUTO_FREE char *unknown = push_placeholder(PUSH_HASH_UNKNOWN, hashes, part);
+    api_set_text(&part->value, unknown);
   }
 }
 

@@ -8,10 +8,12 @@
 
 #include "proto/model.pb-c.h"
 
-/* Placeholders for a hash in GitState.deployed. They never equal a real hash. */
+/* Placeholders for a hash in GitState.deployed. They never equal a real hash. A space and the hash of the change follow, if known. */
 #define PUSH_HASH_UNKNOWN "unknown" /* an unfinished deploy may have changed the part */
-#define PUSH_HASH_BLOCKED "blocked" /* its change could undo a rollback. Followed by a space and the hash of that change, if known */
+#define PUSH_HASH_BLOCKED "blocked" /* its change could undo a rollback */
 
+/* Returns a placeholder for the part, which the caller frees. hashes: of the commit, or NULL. A removed part has an empty hash. */
+char *push_placeholder(const char *word, const json_t *hashes, const Model__Pair *part);
 bool push_is_blocked(const Model__Pair *part);
 
 /* Returns an object with the hash of each part. deploy: the body of POST /deploy; encrypted: PROJECT → text, or NULL. */

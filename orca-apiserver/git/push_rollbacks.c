@@ -8,6 +8,7 @@
 #include "common/json.h"
 #include "common/spec/pairs.h"
 #include "common/spec/spec_table.h"
+#include "common/string_match.h"
 #include "orca-apiserver/git/push_changes.h"
 #include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 #include "orca-apiserver/state/records.h"
@@ -31,19 +32,14 @@ int push_refuse_for_rollback(const char *part, struct err *err) {
                  (int)strcspn(part, "/"), part, part);
 }
 
-/* A part that the commit removes has an empty hash. */
-static char *block_for(const json_t *hashes, const Model__Pair *part) {
-  return hashes ? xasprintf(PUSH_HASH_BLOCKED " %s", json_text(hashes, part->key)) : xstrdup(PUSH_HASH_BLOCKED);
-}
-
-void push_block_rolled_back(const struct api_cache *cache, Model__GitState *state, const json_t *hashes, int64_t since_ms) {
+void push_block_rolled_back(const struct api_cache *cache, Model__GitState *state, int64_t since_ms) {
   for (size_t i = 0; i < state->n_deployed; i++) {
     Model__Pair *part = state->deployed[i];
-    bool is_changed = strcmp(PB_STR(part->value), PUSH_HASH_UNKNOWN) == 0 && !names_contain(state->unchanged, state->n_unchanged, part->key);
+    bool is_changed = starts_with(PB_STR(part->value), PUSH_HASH_UNKNOWN) && !names_contain(state->unchanged, state->n_unchanged, part->key);
     if (!is_changed || !has_rollback(cache, part->key, since_ms))
       continue;
 
-    AUTO_FREE char *block = block_for(hashes, part);
+    AUTO_FREE char *block = xasprintf(PUSH_HASH_BLOCKED "%s", part->value + strlen(PUSH_HASH_UNKNOWN));
     api_set_text(&part->value, block);
   }
 }
@@ -54,9 +50,10 @@ void push_lift_blocks(Model__GitState *state, const json_t *hashes) {
     if (!push_is_blocked(part))
       continue;
 
-    AUTO_FREE char *block = block_for(hashes, part);
+    AUTO_FREE char *block = push_placeholder(PUSH_HASH_BLOCKED, hashes, part);
+    AUTO_FREE char *unknown = push_placeholder(PUSH_HASH_UNKNOWN, hashes, part);
     bool stays = strcmp(part->value, PUSH_HASH_BLOCKED) == 0 || strcmp(part->value, block) == 0;
-    api_set_text(&part->value, stays ? block : PUSH_HASH_UNKNOWN);
+    api_set_text(&part->value, stays ? block : unknown);
   }
 }
 

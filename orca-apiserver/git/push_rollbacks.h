@@ -12,9 +12,8 @@ const char *push_find_rollback(const struct api_cache *cache, const Model__GitSt
 /* Sets the error for a rolled back or blocked part, and returns -1. */
 int push_refuse_for_rollback(const char *part, struct err *err);
 
-/* Blocks the changed parts with a manual rollback after since_ms, because later commits may still have the bad change.
- * hashes: of the unfinished commit; NULL: unknown. */
-void push_block_rolled_back(const struct api_cache *cache, Model__GitState *state, const json_t *hashes, int64_t since_ms);
+/* Blocks the changed parts with a manual rollback after since_ms, because later commits may still have the bad change. */
+void push_block_rolled_back(const struct api_cache *cache, Model__GitState *state, int64_t since_ms);
 /* Lifts the blocks of the parts that a commit changes again. A block without a hash gets this commit's. */
 void push_lift_blocks(Model__GitState *state, const json_t *hashes);
 /* Returns whether the project has a blocked part. part: PROJECT or PROJECT/NAME. */

@@ -47,13 +47,15 @@ static void invalidate_hashes(const struct infra_sync *s, Model__GitState *unfin
   if (blocks || s->may_have_changed)
     push_forget_changed(unfinished, hashes);
   if (blocks)
-    push_block_rolled_back(s->ctx->cache, unfinished, hashes, since_ms);
+    push_block_rolled_back(s->ctx->cache, unfinished, since_ms);
 }
 
 Model__GitState *infra_edit_commit(struct infra_sync *s, const char *result, const json_t *services) {
   Model__GitState *state = infra_edit(s);
   if (git_deploying_master(state))
     invalidate_hashes(s, state);
+  else /* a push retries the changes of a reverted deploy, unless they were rolled back since */
+    push_block_rolled_back(s->ctx->cache, state, state->ms);
 
   api_set_text(&state->node, s->ctx->config->name);
   api_set_text(&state->commit, s->commit);

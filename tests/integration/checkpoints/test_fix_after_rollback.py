@@ -2,7 +2,8 @@
 import os
 
 import pytest
-from orca import APP, wait_for
+from backups import read, service, write
+from orca import APP, busybox_image, docker, wait_for
 from servers.git_host import GitHost
 from writers import Repository, service_text
 
@@ -54,6 +55,32 @@ def test_a_fix_follows_a_rollback_during_the_rollout(cluster, repo, atomic):
 
     deploy(repo, shop("fixed", "new"))
     assert (version(cluster), version(cluster, "worker")) == ("fixed", "new")
+
+
+@pytest.fixture
+def image():
+    name = f"orca-test/migration-{os.getpid()}:1"
+    busybox_image(name, "sh", "cat", "sleep")
+    yield name
+    docker("rmi", "-f", name, check=False)
+
+
+def test_a_data_rollback_after_a_failed_atomic_push_stays(image, cluster, repo):
+    def migration(command):
+        more = f'deploy.checkpoint = true\nrelease.command = ["sh", "-c", "{command}"]'
+        return {"services/shop/service.toml": service(image, more=more)}
+
+    url = cluster.api("GET", "/api/v1/git").json()["repo"]
+    deploy(repo, {"cluster.toml": f'[git]\nrepo = "{url}"\natomic = true\n', **migration("true")})
+    write(cluster, "precious")
+    assert repo.wait(push(repo, migration("echo damaged >/data/words; exit 1")))["result"] == "failed"
+    cluster.ctl("rollback", "shop/db", "--with-data", "--yes", timeout=120)
+
+    assert "could undo a rollback in project shop" in repo.wait(push(repo, bank("first")))["message"]
+    assert read(cluster) == "precious"
+
+    deploy(repo, migration("echo fixed >>/data/words"))
+    assert read(cluster).split() == ["precious", "fixed"]
 
 
 def push_before_rollback(repo, files):

@@ -160,8 +160,8 @@ static void a_block_lasts_until_its_part_changes_again(void **state) {
 
   for (int interrupted = 0; interrupted < 2; interrupted++) {
     push_remember(git, good);
-    push_forget_changed(git, bad);
-    push_block_rolled_back(&w->api.cache, git, interrupted ? NULL : bad, 0);
+    push_forget_changed(git, interrupted ? NULL : bad);
+    push_block_rolled_back(&w->api.cache, git, 0);
     push_lift_blocks(git, bad);
     assert_true(push_project_is_blocked(git, "shop/api"));
     assert_false(push_project_is_blocked(git, "sho/web"));
