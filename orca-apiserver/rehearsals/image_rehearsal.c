@@ -48,7 +48,7 @@ static Model__Revision *add_revision(struct image_change *c, const Model__Servic
   dependency_scope_set(&c->change.scope, revision->name, revision);
 
   const Model__Service *service = api_cache_service(cache, spec->project, spec->name, NULL);
-  bool is_idle = spec->job ? *PB_STR(spec->job->schedule) != 0 : parent && service && service->stopped && !service->paused;
+  bool is_idle = spec->job ? *PB_STR(spec->job->schedule) != 0 : parent && service && service->stopped && !service->paused && !spec->release;
   if (!is_idle)
     rehearsed_change_add(&c->change, revision->name);
   return revision;

@@ -55,7 +55,7 @@ static bool starts_containers(const struct deploy_request *d, const struct api_p
     return true;
   if (item->is_job)
     return item->runs;
-  if (item->service->stopped && !item->service->paused)
+  if (item->service->stopped && !item->service->paused && !target->spec->release) /* `orcactl start` would migrate without a rehearsal */
     return false;
 
   const Model__Rollout *rollout = api_cache_rollout(cache, item->project, item->name);

@@ -464,3 +464,31 @@ def test_a_change_is_not_blamed_while_its_dependency_is_unreachable(cluster):
             error = planning.result(timeout=200)["error"]
 
     assert error.startswith("could not rehearse: shop/store became unreachable in the sandbox on n2")
+
+
+@pytest.mark.long
+def test_the_migration_of_a_stopped_service_is_rehearsed(cluster, tmp_path):
+    def push(release):
+        commit = checkout.push({"service.toml": app(release, "rehearse = true")})
+        c.ctl("webhooks", "test", c.api("GET", "/api/v1/webhooks").json()["webhooks"][0]["id"])
+
+        def result():
+            link = c.api("GET", "/api/v1/projects/shop/repository").json()
+            return link.get("commit") == commit and link["state"] in ("deployed", "failed") and link["state"]
+        return wait_for(result, 120, every=0.3)
+
+    c = cluster
+    with GitHost() as host:
+        url = host.create("acme/shop")
+        checkout = Checkout(host, "acme/shop", tmp_path / "shop")
+        checkout.push({"service.toml": app()})
+        c.ctl("repo", "connect", url, timeout=120)
+        write(c, "row", name="app")
+        c.ctl("stop", "shop/app")
+
+        assert push(FAILS_ON_ROWS) == "failed"
+        assert push(MIGRATES) == "deployed" and not c.running("shop/app")
+        assert [one["rehearsal"]["result"] for one in rehearsals(c)] == ["failed", "passed"]
+
+        c.ctl("start", "shop/app", timeout=120)
+        assert read(c, name="app") == "row\nmigrated"
