@@ -104,9 +104,12 @@ static int choose_node(const struct api_cache *cache, const Model__Backup *b, co
     const Model__VolumeRecord *volume = volume_get(cache, b->project, b->volumes[i], b->slot, NULL);
     if (!volume_exists(volume))
       return err_set(err, ERR_NOT_FOUND, "volume %s/%s does not exist", b->project, b->volumes[i]);
+    if (volume->state == MODEL__VOLUME_STATE__VOLUME_LOST) /* this error is still shown after a restore, so it must not advise a reset */
+      return err_set(err, ERR_CONFLICT, "volume %s/%s was lost at the time of the backup (%s): see `orcactl volume list` for its current state",
+                     b->project, b->volumes[i], PB_STR(volume->reason));
     if (volume->state != MODEL__VOLUME_STATE__VOLUME_READY) {
       volume_why_not_ready(volume, why);
-      return err_set(err, volume->state == MODEL__VOLUME_STATE__VOLUME_LOST ? ERR_CONFLICT : ERR_BUSY, "%s", why);
+      return err_set(err, ERR_BUSY, "%s", why);
     }
     if (!**ret)
       *ret = volume_home(volume);

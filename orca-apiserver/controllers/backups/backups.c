@@ -12,6 +12,7 @@
 #include "orca-apiserver/controllers/backups/backup_work.h"
 #include "orca-apiserver/controllers/table.h"
 #include "orca-apiserver/state/backups/backup_records.h"
+#include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/backups/partial_backups.h"
 
@@ -227,6 +228,9 @@ static bool request_due(struct backups *b) {
   bool has_targets = backup_has_targets(cache);
   while (backup_next_subject(&all, &s))
     for (struct backup_part part = {0}; (has_targets || backup_is_by_command(s.spec)) && backup_next_part(cache, &s, &part);) {
+      if (recovery_delays_backup(cache, &s, &part))
+        continue;
+
       int64_t due = backup_due_ms(cache, &s, part.slot);
       if ((due <= now && request_backup(b, &s, part.slot)) || request_due_proof(b, s.project, s.name, part.slot))
         return true;

@@ -13,6 +13,7 @@
 #include "orca-apiserver/state/commands/command_runs.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/operations/operation.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
@@ -362,6 +363,32 @@ bool recovery_restores_volume(const struct api_cache *cache, const Model__Volume
       continue;
     const Model__Backup *backup = backup_by_id(cache, step->subject, NULL);
     if (backup && strcmp(backup->project, volume->project) == 0 && strcmp(backup_restore_slot(cache, backup), PB_STR(volume->slot)) == 0)
+      return true;
+  }
+  return false;
+}
+
+static bool lacks_data(const struct api_cache *cache, const Model__VolumeRecord *volume) {
+  return volume->state == MODEL__VOLUME_STATE__VOLUME_LOST || recovery_restores_volume(cache, volume) || volume_is_placeholder(cache, volume);
+}
+
+bool recovery_delays_backup(const struct api_cache *cache, const struct backup_subject *subject, const struct backup_part *part) {
+  if (!recovery_unfinished(cache))
+    return false;
+
+  for (size_t i = 0; i < part->count; i++)
+    if (lacks_data(cache, part->volumes[i]))
+      return true;
+
+  /* A backup command needs only one instance, while other members may still wait for servers. */
+  if (!backup_is_by_command(subject->spec))
+    return false;
+
+  const Model__Instance *instance = backup_command_instance(cache, subject);
+  struct api_records volumes = volumes_of_project(cache, subject->project);
+  for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));) {
+    bool needed = spec_uses_volume(subject->spec, volume->name) && (!instance || volume_of_instance(cache, instance, volume->name) == volume);
+    if (needed && lacks_data(cache, volume))
       return true;
   }
   return false;

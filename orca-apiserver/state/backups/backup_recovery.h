@@ -67,6 +67,8 @@ bool recovery_volume_is_new(const Model__Operation *recovery, const Model__Volum
 bool recovery_restores_database(const struct api_cache *cache, const Model__Service *service);
 /* Returns whether the unfinished recovery has yet to replace this volume, so that its lost node can be removed. */
 bool recovery_restores_volume(const struct api_cache *cache, const Model__VolumeRecord *volume);
+/* Returns whether the part's scheduled backup must wait, because the unfinished recovery has not restored its data. */
+bool recovery_delays_backup(const struct api_cache *cache, const struct backup_subject *subject, const struct backup_part *part);
 bool recovery_prefers(const struct api_cache *cache, const Model__Backup *backup, const Model__Backup *than); /* true if `than` is NULL */
 /* Returns whether `backup` can restore these volumes instead of `planned`. */
 bool recovery_can_replace(const struct api_cache *cache, const Model__Backup *backup, const Model__Backup *planned, char **volumes, size_t count);

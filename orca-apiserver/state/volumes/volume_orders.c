@@ -10,6 +10,7 @@
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/volumes/image_volume_lookup.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/seed_versions.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 
@@ -96,6 +97,8 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
   list_new_paths(cache, instance, spec, assignment);
   if (!spec->n_volumes)
     return;
+
+  const Model__VolumeRecord *placeholder = instance->job ? instance_placeholder(cache, instance, spec) : NULL;
   assignment->volumes = xcalloc(spec->n_volumes, sizeof(Node__VolumeBinding *));
   for (size_t i = 0; i < spec->n_volumes; i++) {
     const char *source = PB_STR(spec->volumes[i]->source);
@@ -110,6 +113,8 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
       bind_loader(record, instance, b);
     else
       bind_current(cache, record, instance, spec, b);
+    if (!b->wait && placeholder)
+      b->wait = xasprintf("volume %s/%s has not been restored yet: see `orcactl backup list`", instance->project, placeholder->name);
     if (!b->wait && image_volume_has_older_user(cache, instance, PB_STR(b->copy)))
       b->wait = xasprintf("the previous instance still uses volume %s/%s", instance->project, source);
     wait_for_seed(cache, record, spec->volumes[i], b);

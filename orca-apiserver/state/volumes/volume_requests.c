@@ -7,6 +7,7 @@
 #include "common/mutant.h"
 #include "common/spec/spec_table.h"
 #include "orca-apiserver/state/members.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_links.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -49,6 +50,8 @@ static bool is_active_job(const struct api_cache *cache, const Model__Instance *
 static int check_unused(const struct api_cache *cache, const Model__VolumeRecord *record, bool jobs_only, struct err *err) {
   struct api_records all = volume_instances(cache, record);
   for (const Model__Instance *instance; (instance = next_volume_instance(cache, record, &all));) {
+    if (jobs_only && job_awaits_data(cache, instance)) /* it starts after the operation */
+      continue;
     if (is_active_job(cache, instance))
       return err_set(err, ERR_CONFLICT, "job %s/%s is using volume %s: wait for it to finish", instance->project, instance->service, record->name);
     if (!instance->job && !jobs_only && instance->desired != MODEL__DESIRED__DESIRED_RUN)

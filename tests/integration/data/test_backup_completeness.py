@@ -83,7 +83,7 @@ def test_a_volume_that_is_lost_is_not_backed_up(cluster):
     destroy_volumes(copy)
     c.ctl("start", "shop/db", check=False)
     assert c.ctl("backup", "create", "shop/db", check=False).returncode == 1
-    wait_for(lambda: "is lost" in c.ctl("backup", "create", "shop/db", check=False).stderr, 60, every=1)
+    wait_for(lambda: "was lost at the time of the backup" in c.ctl("backup", "create", "shop/db", check=False).stderr, 60, every=1)
     assert [state for state in states(c).values() if state != "failed"] == ["complete"]
     c.ctl("backup", "restore", "shop/db", "--yes")
     assert read(c) == "precious"

@@ -495,3 +495,36 @@ def test_a_recovery_keeps_a_recent_data_rollback(cluster, tmp_path):
         c.ctl("webhooks", "test", repo.hook)
         repo.wait(unrelated)
         assert read(c) == "precious"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("run", ["missed", "in progress"])
+def test_schedules_wait_for_the_restore_of_their_volume(cluster, run):
+    c = cluster
+    script = "cat /data/words >>/data/seen" + ("; sleep 1000" if run == "in progress" else "")
+    job = (f'[[job]]\nname = "tick"\nimage = "{IMAGE}"\nschedule = "*/10 * * * * *"\nvolumes = ["data:/data"]\nstop_grace = "0s"\n'
+           f'command = ["sh", "-c", "{script}"]\n')
+    policy = settings(local(c.dir / "disk"), more='verify = "never"')
+    deploy(c, policy, service(IMAGE))
+    write(c, "precious")
+    c.ctl("backup", "create", "shop/db")
+    due = time.time() + 45
+    schedule = time.strftime("%-S %-M %-H * * *", time.gmtime(due))
+    deploy(c, policy, service(IMAGE, more=f'backup = {{ schedule = "{schedule}" }}') + job)
+
+    def seen():
+        return inside(c, "sh", "-c", "cat /data/seen; true").split()
+
+    wait_for(seen, 30, message="the first run")
+    key = c.ctl("backup", "key").stdout.split()[0]
+    c.stop()
+    time.sleep(max(10, due - time.time()))  # both schedules miss a time
+    lose_master(c)
+    return_held(c, key)
+
+    c.ctl("backup", "restore", "--all", "--yes", timeout=60)
+    wait_for(seen, 30, message="a run on the restored volume")
+    assert set(seen()) == {"precious"}
+    assert "volume reset" not in c.ctl("status").stdout
+
+    wait_for(lambda: [b["state"] for b in backups(c)] == ["complete"] * 2, 60, message="the missed backup")

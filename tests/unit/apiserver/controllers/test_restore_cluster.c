@@ -8,6 +8,7 @@
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
+#include "orca-apiserver/state/volumes/volume_requests.h"
 #include "orca-apiserver/views/member_view.h"
 #include "orca-apiserver/views/volume_view.h"
 
@@ -325,8 +326,91 @@ static void test_pushes_wait_until_the_data_is_restored(void **state) {
   world_free(w);
 }
 
+static const Model__VolumeRecord *data_volume(const struct world *w) {
+  return volume_get(&w->api.cache, "shop", "data", "", NULL);
+}
+
+/* The recovery has begun, and a run is assigned to the node that lost shop/data. */
+static struct world *lost_volume_with_job(void) {
+  struct world *w = backup_world();
+  put_node(w, "n1", true, NULL);
+  put_backup(w, new_backup(1, T0, "aaaaaaaa"));
+  confirm_plan(w);
+
+  char key[KEY_MAX];
+  put_instance(w, "shop", "db", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+  Model__Instance job = *api_cache_instance(&w->api.cache, "shop", "db", 1);
+  PB_SET(&job, job, true);
+  key_numbered(key, KEY_INSTANCES, "shop", "db", 1);
+  put(w, key, &job.base);
+  return w;
+}
+
+static void replace_data(struct world *w, const char *origin) {
+  AUTO_PB Model__VolumeRecord *record = api_copy_or_new(data_volume(w), &model__volume_record__descriptor);
+  PB_SET(record, state, MODEL__VOLUME_STATE__VOLUME_READY);
+  PB_SET(record->copies[0], since_ms, backup_number(w, 1)->restore->requested_ms + 1);
+  api_set_text(&record->copies[0]->origin, origin);
+  put(w, KEY_VOLUMES "shop/data", &record->base);
+}
+
+static bool job_blocks_reset(struct world *w, Model__Phase phase) {
+  struct err err;
+  put_status(w, "shop", "db", 1, "n1", phase, false);
+
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  int rc = volume_begin_reset(&edit, data_volume(w), "reset-1", "", &err);
+  volume_edit_end(&edit);
+  storec_txn_free(txn);
+
+  assert_true(rc == 0 || strstr(err.msg, "is using volume"));
+  return rc < 0;
+}
+
+static void test_only_a_run_that_may_write_blocks_a_replacement(void **state) {
+  (void)state;
+  struct world *w = lost_volume_with_job();
+  assert_true(job_blocks_reset(w, MODEL__PHASE__PHASE_RUNNING));
+  assert_false(job_blocks_reset(w, MODEL__PHASE__PHASE_WAITING));
+
+  replace_data(w, VOLUME_ORIGIN_EMPTY);
+  assert_false(job_blocks_reset(w, MODEL__PHASE__PHASE_WAITING));
+
+  replace_data(w, "backup shop.db.1");
+  assert_true(job_blocks_reset(w, MODEL__PHASE__PHASE_WAITING));
+  world_free(w);
+}
+
+static void expect_waiting(const struct api_cache *cache, bool waiting) {
+  struct backup_subject subject;
+  struct backup_part part = {0};
+  assert_true(backup_subject_find(cache, "shop", "db", &subject) && backup_next_part(cache, &subject, &part));
+  assert_int_equal(recovery_delays_backup(cache, &subject, &part), waiting);
+
+  AUTO_PB Node__Assignment *assignment = pb_new(&node__assignment__descriptor);
+  volume_bindings(cache, api_cache_instance(cache, "shop", "db", 1), subject.spec, assignment);
+  assert_int_equal(assignment->volumes[0]->wait != NULL, waiting);
+}
+
+static void test_runs_and_backups_wait_only_for_their_own_data(void **state) {
+  (void)state;
+  struct world *w = lost_volume_with_job();
+  expect_waiting(&w->api.cache, true);
+
+  replace_data(w, VOLUME_ORIGIN_EMPTY);
+  expect_waiting(&w->api.cache, true);
+
+  replace_data(w, "backup shop.db.1");
+  assert_non_null(recovery_unfinished(&w->api.cache));
+  expect_waiting(&w->api.cache, false);
+  world_free(w);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_only_a_run_that_may_write_blocks_a_replacement),
+      cmocka_unit_test(test_runs_and_backups_wait_only_for_their_own_data),
       cmocka_unit_test(test_pushes_wait_until_the_data_is_restored),
       cmocka_unit_test(test_a_new_user_makes_a_backup_of_the_state_due),
       cmocka_unit_test(test_a_data_rollback_makes_a_backup_of_the_state_due),

@@ -1,0 +1,14 @@
+/* Finds volumes whose data has yet to be restored, and the job runs that wait for them. Threads: pure functions of the cache. */
+#ifndef ORCA_APISERVER_STATE_VOLUMES_MISSING_DATA_H
+#define ORCA_APISERVER_STATE_VOLUMES_MISSING_DATA_H
+
+#include "orca-apiserver/state/volumes/volume_lookup.h"
+
+/* Returns whether a cluster recovery created the volume empty to restore a linked one, and its own restore has not succeeded. Accepts NULL. */
+bool volume_is_placeholder(const struct api_cache *cache, const Model__VolumeRecord *record);
+/* Returns a placeholder that the instance mounts, or NULL. */
+const Model__VolumeRecord *instance_placeholder(const struct api_cache *cache, const Model__Instance *instance, const Model__ServiceSpec *spec);
+/* Returns whether the run's volume bindings keep it from starting until a volume is replaced. */
+bool job_awaits_data(const struct api_cache *cache, const Model__Instance *instance);
+
+#endif
