@@ -9,6 +9,7 @@
 #include "common/spec/rollout/current.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
+#include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/processes/process_group.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "common/string_match.h"
@@ -216,6 +217,15 @@ static const char *find_deleted(const struct api_cache *cache, const Model__Repo
   return NULL;
 }
 
+/* A stopped service rolls out only when it starts, so it can fail after its commit was deployed. */
+static bool runs_earlier_revision(const struct api_cache *cache, const Model__Service *service, uint64_t revision) {
+  if (service->revision < revision)
+    return true;
+
+  return api_revision_failed(cache, service->project, service->name, revision) &&
+         api_cache_rollout(cache, service->project, service->name)->stable_revision < revision;
+}
+
 /* A commit can change a release command or other settings, and keep the image. */
 static const char *find_earlier_revision(const struct api_cache *cache, const Model__RepositoryStatus *status) {
   const Model__Deploy *deploy = api_record(cache, API_DEPLOYS, PB_STR(status->deploy), NULL);
@@ -223,7 +233,7 @@ static const char *find_earlier_revision(const struct api_cache *cache, const Mo
   for (size_t i = 0; deploy && i < deploy->n_services; i++) {
     const Model__DeployedService *entry = deploy->services[i];
     const Model__Service *service = api_cache_service(cache, entry->project, entry->name, NULL);
-    if (service && service->created_ms == entry->created_ms && service->revision < entry->revision)
+    if (service && service->created_ms == entry->created_ms && runs_earlier_revision(cache, service, entry->revision))
       return service->name;
   }
   return NULL;

@@ -468,8 +468,8 @@ def test_a_change_is_not_blamed_while_its_dependency_is_unreachable(cluster):
 
 @pytest.mark.long
 def test_the_migration_of_a_stopped_service_is_rehearsed(cluster, tmp_path):
-    def push(release):
-        commit = checkout.push({"service.toml": app(release, "rehearse = true")})
+    def push(release, deploy="rehearse = true"):
+        commit = checkout.push({"service.toml": app(release, deploy)})
         c.ctl("webhooks", "test", c.api("GET", "/api/v1/webhooks").json()["webhooks"][0]["id"])
 
         def result():
@@ -486,9 +486,14 @@ def test_the_migration_of_a_stopped_service_is_rehearsed(cluster, tmp_path):
         write(c, "row", name="app")
         c.ctl("stop", "shop/app")
 
+        assert push("exit 3", deploy="") == "deployed"
+        c.ctl("start", "shop/app")
+        wait_for(lambda: c.api("GET", "/api/v1/projects/shop/repository").json()["state"] == "rolled_back", 60, every=0.3)
+        c.ctl("stop", "shop/app")
+
         assert push(FAILS_ON_ROWS) == "failed"
         assert push(MIGRATES) == "deployed" and not c.running("shop/app")
         assert [one["rehearsal"]["result"] for one in rehearsals(c)] == ["failed", "passed"]
 
-        c.ctl("start", "shop/app", timeout=120)
-        assert read(c, name="app") == "row\nmigrated"
+        c.ctl("start", "shop/app")
+        wait_for(lambda: c.ctl("exec", "shop/app", "--", "cat", "/data/words", check=False).stdout == "row\nmigrated\n", 60, every=0.5)
