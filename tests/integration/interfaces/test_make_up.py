@@ -9,6 +9,8 @@ import pytest
 from agent_node import IMAGE, make_image
 from orca import APP, BIN, ROOT, docker, wait_for
 
+pytestmark = pytest.mark.xdist_group("make-up")  # two clusters that start together choose the same free ports
+
 
 def free_port():
     with socket.socket() as s:
