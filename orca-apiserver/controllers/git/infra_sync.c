@@ -118,12 +118,10 @@ static bool awaits_recovery(const struct infra_sync *s) {
 
 static void on_timer(void *arg) {
   struct infra_sync *s = arg;
-  if (!s->ctx->store->is_connected(s->ctx->host)) {
+  if (!s->ctx->store->is_connected(s->ctx->host) || (!s->busy && awaits_recovery(s))) {
     controller_run_in(&s->controller, STORE_AGAIN);
   } else if (s->awaits_cache) {
     deploy_when_cached(s);
-  } else if (!s->busy && awaits_recovery(s)) {
-    controller_run_in(&s->controller, STORE_AGAIN);
   } else if (!s->busy && is_of_another(s)) {
     controller_run_in(&s->controller, s->asked ? STORE_AGAIN : LOOK_AGAIN);
   } else if (!s->busy) {

@@ -6,11 +6,12 @@
 #include "orca-apiserver/controllers/operations/restore_steps.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/backups/backup_restore.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_links.h"
 
 static bool is_present(const struct api_cache *cache, const Model__Backup *backup, const char *name, int64_t before_ms) {
   const Model__VolumeRecord *volume = volume_get(cache, backup->project, name, backup_restore_slot(cache, backup), NULL);
-  return volume_is_reachable(cache, volume) && volume_current(volume)->since_ms <= before_ms;
+  return volume_is_reachable(cache, volume) && volume_current(volume)->since_ms <= before_ms && !volume_is_placeholder(volume);
 }
 
 static bool all_present(const struct api_cache *cache, const Model__Backup *backup, const Model__OperationStep *step, int64_t before_ms) {

@@ -369,10 +369,14 @@ bool recovery_restores_volume(const struct api_cache *cache, const Model__Volume
 }
 
 static bool lacks_data(const struct api_cache *cache, const Model__VolumeRecord *volume) {
-  return volume->state == MODEL__VOLUME_STATE__VOLUME_LOST || recovery_restores_volume(cache, volume) || volume_is_placeholder(cache, volume);
+  return volume->state == MODEL__VOLUME_STATE__VOLUME_LOST || recovery_restores_volume(cache, volume) || volume_is_placeholder(volume);
 }
 
 bool recovery_delays_backup(const struct api_cache *cache, const struct backup_subject *subject, const struct backup_part *part) {
+  for (size_t i = 0; i < part->count; i++)
+    if (volume_is_placeholder(part->volumes[i])) /* also after a canceled recovery */
+      return true;
+
   if (!recovery_unfinished(cache))
     return false;
 

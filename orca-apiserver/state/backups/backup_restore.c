@@ -11,6 +11,7 @@
 #include "common/crypto/crypto.h"
 #include "common/mutant.h"
 #include "common/spec/sandbox_name.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 #include "common/spec/engines/backup_rules.h"
 
@@ -30,7 +31,7 @@ void backup_operation_id(const Model__Backup *backup, int64_t requested_ms, uint
 static bool is_living(const struct api_cache *cache, const Model__Backup *b, const char *name) {
   const Model__VolumeRecord *volume = volume_get(cache, b->project, name, backup_restore_slot(cache, b), NULL);
   return !MUTANT(RESTORE_OVER_LIVING) && b->restore->n_lost_volumes && volume_is_reachable(cache, volume) &&
-         volume_current(volume)->since_ms <= b->restore->requested_ms;
+         volume_current(volume)->since_ms <= b->restore->requested_ms && !volume_is_placeholder(volume);
 }
 
 static int check_still_lost(const struct api_cache *cache, const Model__Backup *b, struct err *err) {

@@ -3,25 +3,23 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
-#include "orca-apiserver/state/volumes/volume_requests.h"
 
-bool volume_is_placeholder(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  const Model__VolumeCopy *copy = volume_current(record);
-  if (!copy || strcmp(PB_STR(copy->origin), VOLUME_ORIGIN_EMPTY) != 0)
-    return false;
-
+bool volume_has_planned_restore(const struct api_cache *cache, const Model__VolumeRecord *record) {
   struct api_records backups = api_records_of_project(cache, API_BACKUPS, record->project);
+
   for (const Model__Backup *backup; (backup = api_next(&backups));) {
     const Model__BackupUse *use = backup->restore;
-    if (!use || !names_contain(use->lost_volumes, use->n_lost_volumes, record->name) || strcmp(PB_STR(backup->slot), PB_STR(record->slot)) != 0)
-      continue;
-
-    /* A reset after a failed restore is the user's decision to start empty. */
-    bool failed_since = *PB_STR(use->error) && use->ended_ms >= copy->since_ms;
-    if (copy->since_ms > use->requested_ms && (!use->ended_ms || failed_since))
+    bool is_unfinished = use && (!use->ended_ms || *PB_STR(use->error));
+    if (is_unfinished && names_contain(use->lost_volumes, use->n_lost_volumes, record->name) &&
+        strcmp(PB_STR(backup->slot), PB_STR(record->slot)) == 0)
       return true;
   }
   return false;
+}
+
+bool volume_is_placeholder(const Model__VolumeRecord *record) {
+  const Model__VolumeCopy *copy = volume_current(record);
+  return copy && strcmp(PB_STR(copy->origin), VOLUME_ORIGIN_PLACEHOLDER) == 0;
 }
 
 const Model__VolumeRecord *instance_placeholder(const struct api_cache *cache, const Model__Instance *instance, const Model__ServiceSpec *spec) {
@@ -29,7 +27,7 @@ const Model__VolumeRecord *instance_placeholder(const struct api_cache *cache, c
 
   for (size_t at = 0; spec_next_volume(spec, &at, &use);) {
     const Model__VolumeRecord *record = volume_of_instance(cache, instance, use.name);
-    if (volume_is_placeholder(cache, record))
+    if (volume_is_placeholder(record))
       return record;
   }
   return NULL;

@@ -4,8 +4,12 @@
 
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
-/* Returns whether a cluster recovery created the volume empty to restore a linked one, and its own restore has not succeeded. Accepts NULL. */
-bool volume_is_placeholder(const struct api_cache *cache, const Model__VolumeRecord *record);
+#define VOLUME_ORIGIN_PLACEHOLDER "empty until its restore" /* VolumeCopy.origin; stored, so it must not change */
+
+/* Returns whether a cluster recovery's restore of the volume is pending or has failed. */
+bool volume_has_planned_restore(const struct api_cache *cache, const Model__VolumeRecord *record);
+/* Returns whether a cluster recovery created the volume empty to restore a linked volume, and its own restore has not succeeded. Accepts NULL. */
+bool volume_is_placeholder(const Model__VolumeRecord *record);
 /* Returns a placeholder that the instance mounts, or NULL. */
 const Model__VolumeRecord *instance_placeholder(const struct api_cache *cache, const Model__Instance *instance, const Model__ServiceSpec *spec);
 /* Returns whether the run's volume bindings keep it from starting until a volume is replaced. */

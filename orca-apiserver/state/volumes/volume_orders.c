@@ -98,7 +98,7 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
   if (!spec->n_volumes)
     return;
 
-  const Model__VolumeRecord *placeholder = instance->job ? instance_placeholder(cache, instance, spec) : NULL;
+  const Model__VolumeRecord *placeholder = PB_GET(instance, loading, false) ? NULL : instance_placeholder(cache, instance, spec);
   assignment->volumes = xcalloc(spec->n_volumes, sizeof(Node__VolumeBinding *));
   for (size_t i = 0; i < spec->n_volumes; i++) {
     const char *source = PB_STR(spec->volumes[i]->source);
@@ -114,7 +114,9 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
     else
       bind_current(cache, record, instance, spec, b);
     if (!b->wait && placeholder)
-      b->wait = xasprintf("volume %s/%s has not been restored yet: see `orcactl backup list`", instance->project, placeholder->name);
+      b->wait =
+          xasprintf("volume %s/%s has not been restored yet: if its restore has failed, run `orcactl operations retry` or `orcactl backup restore`",
+                    instance->project, placeholder->name);
     if (!b->wait && image_volume_has_older_user(cache, instance, PB_STR(b->copy)))
       b->wait = xasprintf("the previous instance still uses volume %s/%s", instance->project, source);
     wait_for_seed(cache, record, spec->volumes[i], b);

@@ -132,7 +132,11 @@ static void join_empty(const struct volume_edit *edit, Model__VolumeRecord *reco
   Model__VolumeOperation *op = volume_operation_join(edit, record, shared);
   const char *node = record->storage == STORAGE(SHARED) ? "" : op->node;
   PB_SET(op, fill, record->storage == STORAGE(DOCKER) ? FILL(EMPTY) : FILL(NONE));
-  PB_SET(op, copy, volume_add_copy(edit, record, node, NULL, MODEL__COPY_ROLE__COPY_NEW, VOLUME_ORIGIN_EMPTY)->number);
+
+  bool is_placeholder = shared->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE && record->storage == STORAGE(DOCKER) &&
+                        volume_has_planned_restore(edit->cache, record);
+  const char *origin = is_placeholder ? VOLUME_ORIGIN_PLACEHOLDER : VOLUME_ORIGIN_EMPTY;
+  PB_SET(op, copy, volume_add_copy(edit, record, node, NULL, MODEL__COPY_ROLE__COPY_NEW, origin)->number);
 }
 
 /* ---- restore ---- */
@@ -174,7 +178,11 @@ static int join_restore(struct volume_edit *edit, const struct volume_restore *r
                    v->name);
   if (named && v->storage == STORAGE(HOST_PATH) && check_no_backup_target(edit->cache, links->project, v->name, err) < 0)
     return -1;
+
   snprintf(origin, sizeof origin, "backup %s", request->backup);
+  if (!named && volume_is_placeholder(v->record) && !is_emptied(request, v->name))
+    snprintf(origin, sizeof origin, "%s", VOLUME_ORIGIN_PLACEHOLDER);
+
   if (named)
     volume_join_filled(edit, open_or_create(edit, links, at), shared, FILL(BACKUP), origin);
   else if (exists && volume_is_reachable(edit->cache, v->record))

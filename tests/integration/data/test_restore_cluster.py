@@ -528,3 +528,31 @@ def test_schedules_wait_for_the_restore_of_their_volume(cluster, run):
     assert "volume reset" not in c.ctl("status").stdout
 
     wait_for(lambda: [b["state"] for b in backups(c)] == ["complete"] * 2, 60, message="the missed backup")
+
+
+@pytest.mark.long
+def test_a_retry_restores_a_linked_volume_that_was_created_empty(cluster):
+    c = cluster
+    both = service(IMAGE, "both", ["data", "files"])
+    deploy(c, settings(local(c.dir / "disk")), service(IMAGE) + service(IMAGE, "web", ["files"]) + both)
+    write(c, "rows")
+    write(c, "uploads", "/files/words", name="web")
+    c.ctl("backup", "create", "shop/db")
+    earlier = set((c.dir / "disk").rglob("data/*/*"))
+    c.ctl("backup", "create", "shop/web")
+    packs = {path: path.read_bytes() for path in set((c.dir / "disk").rglob("data/*/*")) - earlier}
+    key = c.ctl("backup", "key").stdout.split()[0]
+    lose_master(c)
+
+    for path, content in packs.items():
+        path.write_bytes(bytes(len(content)))
+    return_held(c, key)
+    assert c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=150).returncode == 1
+    assert not c.running("shop/web") and not c.running("shop/both")
+    assert "empty until its restore" in c.ctl("volume", "inspect", "shop/files", "-o", "json").stdout
+
+    for path, content in packs.items():
+        path.write_bytes(content)
+    [recovery] = [one["id"] for one in c.api("GET", "/api/v1/operations").json()["operations"] if one["kind"] == "restore-cluster"]
+    c.ctl("operations", "retry", recovery, timeout=150)
+    assert (read(c, name="both"), read(c, "/files/words", name="both")) == ("rows", "uploads")

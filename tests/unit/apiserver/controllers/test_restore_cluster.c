@@ -7,6 +7,7 @@
 #include "orca-apiserver/controllers/operations/operation_kind.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 #include "orca-apiserver/views/member_view.h"
@@ -374,7 +375,7 @@ static void test_only_a_run_that_may_write_blocks_a_replacement(void **state) {
   assert_true(job_blocks_reset(w, MODEL__PHASE__PHASE_RUNNING));
   assert_false(job_blocks_reset(w, MODEL__PHASE__PHASE_WAITING));
 
-  replace_data(w, VOLUME_ORIGIN_EMPTY);
+  replace_data(w, VOLUME_ORIGIN_PLACEHOLDER);
   assert_false(job_blocks_reset(w, MODEL__PHASE__PHASE_WAITING));
 
   replace_data(w, "backup shop.db.1");
@@ -398,7 +399,7 @@ static void test_runs_and_backups_wait_only_for_their_own_data(void **state) {
   struct world *w = lost_volume_with_job();
   expect_waiting(&w->api.cache, true);
 
-  replace_data(w, VOLUME_ORIGIN_EMPTY);
+  replace_data(w, VOLUME_ORIGIN_PLACEHOLDER);
   expect_waiting(&w->api.cache, true);
 
   replace_data(w, "backup shop.db.1");
