@@ -13,7 +13,7 @@ struct link_watch;
 
 /* `changed` is called when a result of link_watch_has_master() may have changed. */
 struct link_watch *link_watch_new(struct storec *store, void (*changed)(void *arg), void *arg);
-/* Returns false for every master while the records cannot be read. */
+/* Returns whether the master's API server is connected to a node. Returns false while the store cannot be read. */
 bool link_watch_has_master(const struct link_watch *watch, const char *master);
 void link_watch_free(struct link_watch *watch); /* accepts NULL */
 

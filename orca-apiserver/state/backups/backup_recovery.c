@@ -323,7 +323,7 @@ bool recovery_delays_deploys(const struct api_cache *cache) {
   if (cluster_is_held(cache) || (recovery && recovery->state == OPERATION(RUNNING)))
     return true;
 
-  /* If only a service has failed, a push may be the remedy. */
+  /* A failed recovery delays deploys only while data is missing, because a failed service may need a pushed fix. */
   for (size_t i = 0; recovery && i < recovery->n_steps; i++) {
     const Model__OperationStep *step = recovery->steps[i];
     bool restores_data = strcmp(step->kind, RECOVERY_STEP_VOLUMES) == 0 || strcmp(step->kind, RECOVERY_STEP_DATABASE) == 0;

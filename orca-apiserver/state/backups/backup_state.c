@@ -447,13 +447,13 @@ static int64_t due_after_change_ms(const struct api_cache *cache, const Model__B
   if (!last->ended_ms)
     return INT64_MAX;
 
-  /* A state from before a data rollback would deploy the rejected commit again. */
+  /* A cluster restored from a backup that predates a data rollback would deploy the rejected commit again. */
   struct api_records checkpoints = api_records(cache, API_CHECKPOINTS);
   for (const Model__Checkpoint *undo; (undo = api_next(&checkpoints));)
     if (undo->restored && undo->created_ms > last->requested_ms)
       return undo->created_ms;
 
-  /* That backup may precede the switch of the volumes. */
+  /* The volumes may be switched after that backup, so the end of the rollback triggers another. */
   struct api_records operations = api_records(cache, API_OPERATIONS);
   for (const Model__Operation *operation; (operation = api_next(&operations));)
     if (operation->data_rollback && operation->irreversible && operation->ended_ms > last->requested_ms)

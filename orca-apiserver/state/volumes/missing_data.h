@@ -10,7 +10,7 @@
 bool volume_has_planned_restore(const struct api_cache *cache, const Model__VolumeRecord *record);
 /* Returns whether a cluster recovery created the volume empty to restore a linked volume, and its own restore has not succeeded. Accepts NULL. */
 bool volume_is_placeholder(const Model__VolumeRecord *record);
-/* Returns a placeholder that the instance mounts, or NULL. */
+/* Returns a volume of the instance that is still empty and awaits its restore, or NULL. */
 const Model__VolumeRecord *instance_placeholder(const struct api_cache *cache, const Model__Instance *instance, const Model__ServiceSpec *spec);
 /* Returns whether the run's volume bindings keep it from starting until a volume is replaced. */
 bool job_awaits_data(const struct api_cache *cache, const Model__Instance *instance);
