@@ -11,6 +11,8 @@ from orca import wait_for
 from machines import DEBS, NEWER, Machines, version_of
 from servers.package_repo import PackageRepo
 
+pytestmark = pytest.mark.alone  # the update is CPU-bound, so other machines multiply its duration
+
 
 @pytest.fixture(scope="module")
 def masters():
@@ -69,7 +71,7 @@ def update(masters):
     except subprocess.TimeoutExpired as timeout:
         for n in masters.all:
             print(n.name, n.sh("journalctl -o short-precise --since -150s -u 'orca-*' | tail -n 150"))
-        states = [n.sh("cat /var/lib/orca/update/status", check=False).split() for n in masters.all]
+        states = [n.sh("cat /var/lib/orca/update/status", check=False).split()[1:] for n in masters.all]
         raise AssertionError(f"the update timed out: {states}, after {timeout.stdout}") from None
 
 

@@ -8,6 +8,7 @@ from shards import load
 def add_markers(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "main(PAGE, ...): the main path of the features on these pages of the manual; run by `make test`")
     config.addinivalue_line("markers", "sanitized: `make test-risk` runs it with the API server, proxy and store under ASan and UBSan")
+    config.addinivalue_line("markers", "alone: a cluster test that `make test-risk` runs while no other test has machines")
     config.addinivalue_line("markers", "long: takes long or repeats what another test has once; run by `make test-long`")
 
 
