@@ -103,8 +103,22 @@ static uint64_t scheduled_number(const struct sched_service *service) {
   return is_own && is_scheduled(revision_of(service, state->revision)) ? state->revision : 0;
 }
 
+/* A checkpoint records the scheduled revision, so a stopped job must not advance to one that has yet to pass the gate. */
+static bool waits_when_started(const struct sched_state *state, const struct sched_service *job, uint64_t wanted) {
+  Model__Job record = *job->job->record; /* shares its parts */
+  uint64_t scheduled = scheduled_number(job);
+  if (!record.suspended || !scheduled || scheduled >= wanted || !next_owner(state, job->project, &(size_t){0}))
+    return false;
+
+  record.suspended = false;
+  return checkpoint_gate_of_job(&record, job->job->state, revision_of(job, record.revision)) != CHECKPOINT_GATE_OPEN;
+}
+
 uint64_t checkpoint_wait_job_revision(const struct sched_state *state, const struct sched_service *job, uint64_t wanted) {
-  bool waits = is_scheduled(revision_of(job, wanted)) && checkpoint_wait_gate(state, job) != CHECKPOINT_GATE_OPEN;
+  if (!is_scheduled(revision_of(job, wanted)))
+    return wanted;
+
+  bool waits = checkpoint_wait_gate(state, job) != CHECKPOINT_GATE_OPEN || waits_when_started(state, job, wanted);
   return waits ? scheduled_number(job) : wanted;
 }
 

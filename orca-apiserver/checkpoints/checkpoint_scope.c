@@ -13,6 +13,7 @@
 #include "orca-apiserver/checkpoints/checkpoint_secrets.h"
 #include "orca-apiserver/checkpoints/deleted_services.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/operations/database_work.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/volumes/image_volume_lookup.h"
@@ -25,14 +26,35 @@ static bool awaits_build(const struct workload *workload) {
   return spec_awaits_build(workload->wanted->spec) && !workload_is_stopped(workload);
 }
 
-static bool share_dependency(const struct workload *a, const struct workload *b) {
-  for (size_t i = 0; i < a->needs.count; i++)
-    if (api_smap_has(&b->needs, a->needs.list[i].key))
+/* Returns whether it is stopped, and has a new revision that runs when it is started. */
+static bool awaits_start(const struct workloads *all, const struct workload *workload) {
+  if (!workload_is_stopped(workload) || !workload->running || workload->wanted->number <= workload->running->number)
+    return false;
+  if (workload->job)
+    return true;
+
+  return revision_of_containers(workload->wanted) != revision_of_containers(workload->running) &&
+         !api_revision_failed(all->cache, all->project, workload->name, workload->wanted->number);
+}
+
+static bool share_key(const struct api_smap *a, const struct api_smap *b) {
+  for (size_t i = 0; i < a->count; i++)
+    if (api_smap_has(b, a->list[i].key))
       return true;
   return false;
 }
 
-/* Builds finish one after the other, so a migration job or a worker can get its new revision before the owner does. */
+static bool share_dependency_or_volume(const struct workload *a, const struct workload *b) {
+  for (size_t i = 0; i < a->needs.count; i++)
+    for (size_t k = 0; k < b->needs.count; k++) {
+      const struct workload *of_a = a->needs.list[i].value, *of_b = b->needs.list[k].value;
+      if (of_a == of_b || share_key(&of_a->volumes, &of_b->volumes))
+        return true;
+    }
+  return false;
+}
+
+/* Builds finish and stopped services start in any order, so a migration job or a worker can get its new revision before the owner does. */
 static bool is_part_of_deploy(const struct workloads *all, const struct workload *changed, const struct workload *owner) {
   if (changed == owner)
     return true;
@@ -40,7 +62,8 @@ static bool is_part_of_deploy(const struct workloads *all, const struct workload
     return true;
 
   const Model__Build *build = api_build_get(all->cache, all->project, owner->name, 0, NULL);
-  return (awaits_build(owner) || (build && !build->ended_ms)) && share_dependency(changed, owner);
+  bool changes_later = awaits_build(owner) || awaits_start(all, owner) || (build && !build->ended_ms);
+  return changes_later && share_dependency_or_volume(changed, owner);
 }
 
 /* A cluster recovery can rebuild a lost image before the service's data is back. */
@@ -163,7 +186,7 @@ static int add_data_of_clients(const struct workloads *all, Model__Checkpoint *c
   for (size_t known = 0; known != sources->count;) {
     known = sources->count;
     for (const struct workload *client = all->list; client < all->list + all->count; client++) {
-      bool joins = (client->changes || workload_takes_checkpoints(client)) && workload_is_client(client, checkpoint);
+      bool joins = (client->changes || awaits_start(all, client) || workload_takes_checkpoints(client)) && workload_is_client(client, checkpoint);
       if (joins && add_data(all, client, checkpoint, sources, err) < 0)
         return -1;
     }
@@ -226,7 +249,25 @@ static bool has_failed(const struct workloads *all, const struct workload *workl
   return !is_in_effect && may_have_run(all, workload, member->target);
 }
 
-/* A failed member that nobody deploys again must not turn all later checkpoints into retries. */
+/* Returns whether the member was stopped at the checkpoint, and has not completed a new revision since. */
+static bool is_delayed(const struct workload *workload, const Model__CheckpointMember *member) {
+  return member->stopped && member->target && workload->running && workload->running->number == member->revision;
+}
+
+static bool owner_has_later_deploy(const struct workloads *all, const Model__Checkpoint *checkpoint) {
+  for (const struct workload *workload = all->list; workload < all->list + all->count; workload++) {
+    const Model__CheckpointMember *member = checkpoint_member(all->cache, checkpoint, workload->name);
+    if (!member || !member->owner || is_delayed(workload, member))
+      continue;
+
+    uint64_t wanted = revision_of_containers(workload->wanted);
+    if (wanted > member->target && wanted > member->revision)
+      return true;
+  }
+  return false;
+}
+
+/* A failed or stopped member that nobody deploys again must not turn all later checkpoints into retries. */
 static bool deploy_has_failed(const struct workloads *all, const Model__Checkpoint *checkpoint) {
   for (const struct workload *workload = all->list; workload < all->list + all->count; workload++) {
     const Model__CheckpointMember *member = checkpoint_member(all->cache, checkpoint, workload->name);
@@ -238,7 +279,11 @@ static bool deploy_has_failed(const struct workloads *all, const Model__Checkpoi
     const Model__Build *build = was_being_built ? api_build_get(all->cache, all->project, workload->name, 0, NULL) : NULL;
     if (build && build->created_ms <= checkpoint->created_ms && build->ended_ms >= checkpoint->created_ms)
       return true;
-    if (was_deployed && has_failed(all, workload, member))
+    if (!was_deployed)
+      continue;
+
+    bool is_unfinished = is_delayed(workload, member) ? !owner_has_later_deploy(all, checkpoint) : has_failed(all, workload, member);
+    if (is_unfinished)
       return true;
   }
   return false;
@@ -280,12 +325,13 @@ static bool has_known_data(const struct workload *workload) {
 }
 
 /* A stateless workload of the same deploy may be a client whose settings do not show it. */
-static bool is_member(const struct workload *workload, const struct workload *owner, const Model__Checkpoint *checkpoint) {
+static bool is_member(const struct workloads *all, const struct workload *workload, const struct workload *owner,
+                      const Model__Checkpoint *checkpoint) {
   if (workload_is_task(workload))
     return false;
   if (workload_is_client(workload, checkpoint))
     return true;
-  return workload->changes && (api_smap_has(&owner->needs, workload->name) || !has_known_data(workload));
+  return (workload->changes || awaits_start(all, workload)) && (api_smap_has(&owner->needs, workload->name) || !has_known_data(workload));
 }
 
 /* The clients of such a database name it only in files or code, so the owner may be one of them. */
@@ -314,15 +360,15 @@ int checkpoint_scope(const struct workloads *all, const struct workload *owner, 
       workload_record(all, workload, &checkpoint->waiting, &checkpoint->n_waiting);
 
     bool may_be_needed = api_smap_has(&owner->needs, workload->name) || (!workload_is_database(owner) && is_database_without_clients(all, workload));
-    if (may_be_needed || is_member(workload, owner, checkpoint))
+    if (may_be_needed || is_member(all, workload, owner, checkpoint))
       checkpoint_find_uncovered(all, workload, checkpoint, &uncovered);
-    if (!is_member(workload, owner, checkpoint))
+    if (!is_member(all, workload, owner, checkpoint))
       continue;
 
     Model__CheckpointMember *member = workload_record(all, workload, &checkpoint->members, &checkpoint->n_members);
     PB_SET(member, owner, checkpoint_is_due(all, workload) && workload_is_client(workload, checkpoint));
     PB_SET(member, holds_data, workload_holds(workload, checkpoint));
-    if (!workload->changes && !awaits_build(workload))
+    if (!workload->changes && !awaits_build(workload) && !awaits_start(all, workload))
       PB_SET(member, target, 0);
   }
 

@@ -202,6 +202,29 @@ static void a_restored_revision_has_no_release_canary_or_way_back(void **state) 
   assert_int_equal(rig_service(r, "web")->rollout->state, MODEL__ROLLOUT_STATE__ROLLOUT_FAILED);
 }
 
+static void a_stopped_job_keeps_its_revision_until_it_has_a_verdict(void **state) {
+  struct rig *r = *state;
+  serve(r, "web");
+  deploy_job(r, "report", 1, "* * * * *");
+  rig_run(r);
+
+  deploy(r, "web", 2, CHECKPOINT);
+  deploy_job(r, "report", 2, "* * * * *");
+  Model__Job job = *rig_service(r, "report")->job->record;
+  PB_SET(&job, suspended, true);
+  rig_put(r, KEY_JOBS "shop/report", &job.base);
+  rig_run(r);
+  assert_int_equal(rig_service(r, "report")->job->state->revision, 1);
+
+  Model__CheckpointVerdict verdict = MODEL__CHECKPOINT_VERDICT__INIT;
+  PB_SET(&verdict, revision, 2);
+  job = *rig_service(r, "report")->job->record;
+  job.checkpoint = &verdict;
+  rig_put(r, KEY_JOBS "shop/report", &job.base);
+  rig_run(r);
+  assert_int_equal(rig_service(r, "report")->job->state->revision, 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown)
 
 int main(void) {
@@ -211,6 +234,7 @@ int main(void) {
       TEST(a_failed_checkpoint_changes_no_instance),
       TEST(an_unfinished_rollout_stays_as_it_is),
       TEST(a_stopped_service_does_not_start_its_old_revision),
+      TEST(a_stopped_job_keeps_its_revision_until_it_has_a_verdict),
       TEST(a_restored_revision_has_no_release_canary_or_way_back),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

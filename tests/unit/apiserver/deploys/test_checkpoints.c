@@ -265,6 +265,75 @@ static void renaming_managed_postgres_fails_the_checkpoint(void **state) {
   assert_non_null(strstr(PB_STR(checkpoint_service_error(service(w, "web"))), "during a rename"));
 }
 
+static void set_stopped(struct world *w, const char *name, bool stopped) {
+  AUTO_FREE char *path = xasprintf("/api/v1/services/%s/%s", name, stopped ? "stop" : "start");
+  call(w, "POST", path, 200);
+}
+
+/* Leaves web and worker stopped, as a push to an application repository does. */
+static void deploy_stopped(struct world *w, const char *services) {
+  deploy(w, "", services);
+  set_stopped(w, "web", true);
+  set_stopped(w, "worker", true);
+}
+
+static void start_service(struct world *w, const char *name) {
+  set_stopped(w, name, false);
+  take_checkpoints(w);
+  assert_true(may_start(w, name));
+  end_rollout(w, name, COMPLETE);
+}
+
+static void expect_restored_revisions(struct world *w, uint64_t web, uint64_t worker) {
+  assert_int_equal(checkpoint_member(&w->api.cache, chosen(w), "web")->revision, web);
+  assert_int_equal(checkpoint_member(&w->api.cache, chosen(w), "worker")->revision, worker);
+}
+
+#define FILE_WORKER(version, more) SERVICE("worker", more "'volumes':['files:/f'],'env':{'V':'" version "'}")
+#define OWNING_WORKER(version) FILE_WORKER(version, "'deploy':{'checkpoint':true},")
+
+static void stopped_services_go_back_together_whichever_starts_first(void **state) {
+  struct world *w = *state;
+  const char *const deploys[] = {APP("2") "," WORKER("worker", "2"), APP("3") "," WORKER("worker", "3"), APP("4") "," FILE_WORKER("4", ""),
+                                 APP("5") "," FILE_WORKER("5", ""),  APP("6") "," FILE_WORKER("6", ""),  APP("7") "," OWNING_WORKER("7"),
+                                 APP("8") "," OWNING_WORKER("8")};
+
+  for (size_t i = 0; i < sizeof deploys / sizeof *deploys; i++) {
+    deploy_stopped(w, deploys[i]);
+    start_service(w, i % 2 ? "web" : "worker");
+    start_service(w, i % 2 ? "worker" : "web");
+    expect_restored_revisions(w, i + 1, i + 1);
+  }
+}
+
+static void a_service_that_stays_stopped_for_two_deploys_keeps_the_first_checkpoint(void **state) {
+  struct world *w = *state;
+  deploy_stopped(w, APP("2") "," WORKER("worker", "2"));
+  start_service(w, "worker");
+  deploy_stopped(w, APP("3") "," WORKER("worker", "3"));
+  start_service(w, "worker");
+  start_service(w, "web");
+  expect_restored_revisions(w, 1, 1);
+}
+
+static void a_stopped_worker_does_not_turn_later_deploys_into_retries(void **state) {
+  struct world *w = *state;
+  deploy_stopped(w, APP("2") "," OWNING_WORKER("2"));
+  start_service(w, "web");
+  roll_out(w, APP("3"), COMPLETE);
+  expect_restored_revisions(w, 2, 1);
+
+  roll_out(w, APP("4") "," OWNING_WORKER("2"), COMPLETE);
+  expect_restored_revisions(w, 3, 1);
+}
+
+static void a_stopped_service_without_a_new_revision_takes_none(void **state) {
+  struct world *w = *state;
+  deploy_stopped(w, WORKER("worker", "2"));
+  start_service(w, "worker");
+  assert_int_equal(checkpoint_count(w), 0);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       SHOP_TEST(the_whole_deploy_waits_and_separate_data_stays_separate),
@@ -282,6 +351,10 @@ int main(void) {
       SHOP_TEST(a_renamed_service_takes_a_checkpoint_and_keeps_the_earlier_ones),
       SHOP_TEST(a_retry_names_the_default_checkpoint),
       SHOP_TEST(renaming_managed_postgres_fails_the_checkpoint),
+      SHOP_TEST(stopped_services_go_back_together_whichever_starts_first),
+      SHOP_TEST(a_service_that_stays_stopped_for_two_deploys_keeps_the_first_checkpoint),
+      SHOP_TEST(a_stopped_worker_does_not_turn_later_deploys_into_retries),
+      SHOP_TEST(a_stopped_service_without_a_new_revision_takes_none),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
