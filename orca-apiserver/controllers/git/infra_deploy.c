@@ -141,7 +141,9 @@ static void replace_commit(struct infra_sync *s, json_t *answer) {
   infra_on_fetched(s, answer, NULL);
   s->repeated = repeated;
   if (!s->whole)
-    s->rollbacks_since_ms = s->asked_ms ? s->asked_ms : controller_now_ms(s->ctx);
+    s->rollbacks_since_ms = s->asked_ms ? infra_waiting_since_ms(s) : controller_now_ms(s->ctx);
+  if (s->body) /* the new commit contains the queued pushes */
+    s->queued_ms = 0;
 }
 
 static void on_head(void *arg, json_t *answer, const struct err *err) {

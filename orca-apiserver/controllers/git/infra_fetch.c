@@ -112,7 +112,7 @@ static int64_t request_time_ms(const struct infra_sync *s, const Model__GitState
   if (s->whole)
     return s->whole_asked_ms;
   if (s->asked_ms)
-    return s->asked_ms;
+    return infra_waiting_since_ms(s);
 
   /* The master of an interrupted deploy may have had queued pushes. */
   return git_deploying_master(state) ? state->ms : controller_now_ms(s->ctx);
@@ -128,7 +128,7 @@ void infra_start_fetch(struct infra_sync *s) {
     return;
   }
   if (!repo) {
-    s->asked_ms = 0;
+    s->asked_ms = s->queued_ms = 0;
     s->asked = false;
     return;
   }
@@ -140,9 +140,9 @@ void infra_start_fetch(struct infra_sync *s) {
   s->fetch = request ? git_task_start(s->ctx->loop, request, infra_on_fetched, s, &err) : NULL;
   if (!s->drift) {
     s->whole = deploys_whole(s, state);
-    s->serving_ms = s->asked_ms;
+    s->serving_ms = infra_waiting_since_ms(s);
     s->rollbacks_since_ms = request_time_ms(s, state);
-    s->asked_ms = 0;
+    s->asked_ms = s->queued_ms = 0;
     s->asked = false;
     json_object_update(s->included, s->requested);
     json_object_clear(s->requested);

@@ -42,7 +42,20 @@ bool infra_was_taken_over(const struct infra_sync *s) {
   return state && state->ms != s->previous_ms && strcmp(PB_STR(state->node), s->ctx->config->name) != 0;
 }
 
+int64_t infra_waiting_since_ms(const struct infra_sync *s) {
+  return s->queued_ms ? s->queued_ms : s->asked_ms;
+}
+
+static void queue_push(struct infra_sync *s, int64_t pushed_ms) {
+  if (pushed_ms && (!s->queued_ms || pushed_ms < s->queued_ms))
+    s->queued_ms = pushed_ms;
+}
+
 void infra_requeue(struct infra_sync *s, int64_t asked_ms) {
+  /* The master that takes over a started deploy guards that commit through the record. */
+  if (!s->started_ms || !infra_was_taken_over(s))
+    queue_push(s, asked_ms);
+
   if (!s->asked_ms)
     s->asked_ms = asked_ms;
   s->asked |= asked_ms != 0;
@@ -147,6 +160,7 @@ void infra_sync_commit(const struct controller_set *set, const char *commit) {
   if (!*commit || !is_known) {
     api_text_copy(s->announced, sizeof s->announced, commit);
     s->asked_ms = controller_now_ms(s->ctx);
+    queue_push(s, s->asked_ms);
   }
 
   s->asked = true;
@@ -176,10 +190,12 @@ void infra_sync_again(const struct controller_set *set, bool confirm) {
   if (confirm && state && strcmp(PB_STR(state->result), "held") == 0)
     snprintf(s->confirmed, sizeof s->confirmed, "%s", PB_STR(state->commit));
   s->whole_asked |= !confirm;
-  s->full = true;
-  infra_sync_now(set);
+  s->full = s->asked = true;
+  s->announced[0] = 0;
+  s->asked_ms = controller_now_ms(s->ctx);
   if (!confirm)
     s->whole_asked_ms = s->asked_ms;
+  check_branch(s);
 }
 
 void infra_sync_forget_host(const struct controller_set *set) {

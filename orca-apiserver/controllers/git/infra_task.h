@@ -38,7 +38,8 @@ struct infra_sync {
 
   char announced[80];         /* the commit of the last webhook */
   int64_t asked_ms;           /* of the newest waiting request by a push or a user, except duplicates; 0: none */
-  int64_t serving_ms;         /* the same for the current fetch */
+  int64_t queued_ms;          /* of the oldest waiting push, whose changes the newer ones contain; 0: none */
+  int64_t serving_ms;         /* infra_waiting_since_ms() when the current fetch began */
   int64_t whole_asked_ms;     /* of the last `git deploy` */
   int64_t rollbacks_since_ms; /* a later rollback takes precedence over the current deploy */
 
@@ -101,7 +102,9 @@ void infra_start_fetch(struct infra_sync *s);
 void infra_finish(struct infra_sync *s);
 /* Returns whether another master has begun or ended a deploy since the current task began. */
 bool infra_was_taken_over(const struct infra_sync *s);
-/* Queues a request that was not served again, unless a newer one is waiting. */
+/* Returns the time after which a rollback takes precedence over the waiting requests, or 0 if there are none. */
+int64_t infra_waiting_since_ms(const struct infra_sync *s);
+/* Queues a request that was not served again. asked_ms may be 0. */
 void infra_requeue(struct infra_sync *s, int64_t asked_ms);
 /* Yields to another master, and fetches again after it for the requests that reached only this one. */
 void infra_abandon(struct infra_sync *s);

@@ -134,6 +134,20 @@ static void a_push_keeps_its_time_until_a_newer_commit_arrives(void **state) {
   assert_true(sync->asked_ms > 1);
 }
 
+static void queued_pushes_count_from_the_oldest(void **state) {
+  struct world *w = *state;
+  struct infra_sync *sync = (void *)start_controller(w, &git_controller);
+  infra_sync_again(&w->api.controllers, false);
+  assert_int_equal(sync->queued_ms, 0);
+  infra_sync_commit(&w->api.controllers, "bad");
+  assert_int_equal(sync->queued_ms, sync->asked_ms);
+
+  infra_requeue(sync, 1);
+  infra_requeue(sync, 0);
+  infra_sync_commit(&w->api.controllers, "unrelated");
+  assert_int_equal(infra_waiting_since_ms(sync), 1);
+}
+
 static void all_of_the_table_run_on_an_empty_cluster(void **state) {
   struct world *w = *state;
   for (const struct controller_ops *const *ops = controller_table; *ops; ops++)
@@ -152,6 +166,7 @@ int main(void) {
       T(a_transaction_may_end_after_the_stop),
       T(interfaces_answer_without_their_controller),
       T(a_push_keeps_its_time_until_a_newer_commit_arrives),
+      T(queued_pushes_count_from_the_oldest),
       T(all_of_the_table_run_on_an_empty_cluster),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
