@@ -6,7 +6,9 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/spec/pairs.h"
+#include "orca-apiserver/state/checkpoints/reverted_revisions.h"
 #include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/route_claims.h"
 
 #define PREFIX "revision "
 
@@ -41,6 +43,15 @@ bool push_is_revision(const Model__Pair *part) {
   return strncmp(PB_STR(part->key), PREFIX, strlen(PREFIX)) == 0;
 }
 
+static bool is_rolled_back(const struct api_cache *cache, const char *id, uint64_t pushed) {
+  const Model__Service *service = service_by_id(cache, id);
+  if (service)
+    return revision_was_reverted(cache, service, pushed);
+
+  uint64_t current = current_revision(cache, id);
+  return current && current < pushed;
+}
+
 json_t *push_rolled_back(const struct api_cache *cache, const Model__GitState *state) {
   json_t *ids = allocated(json_array());
 
@@ -50,8 +61,7 @@ json_t *push_rolled_back(const struct api_cache *cache, const Model__GitState *s
       continue;
 
     const char *id = pair->key + strlen(PREFIX);
-    uint64_t current = current_revision(cache, id);
-    if (current && current < strtoull(PB_STR(pair->value), NULL, 10))
+    if (is_rolled_back(cache, id, strtoull(PB_STR(pair->value), NULL, 10)))
       json_array_append_new(ids, json_string(id));
   }
   return ids;

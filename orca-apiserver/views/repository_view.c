@@ -9,6 +9,7 @@
 #include "common/spec/rollout/current.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
+#include "orca-apiserver/state/checkpoints/reverted_revisions.h"
 #include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/processes/process_group.h"
 #include "orca-apiserver/state/operations/operation.h"
@@ -219,7 +220,7 @@ static const char *find_deleted(const struct api_cache *cache, const Model__Repo
 
 /* A stopped service rolls out only when it starts, so it can fail after its commit was deployed. */
 static bool runs_earlier_revision(const struct api_cache *cache, const Model__Service *service, uint64_t revision) {
-  if (service->revision < revision)
+  if (revision_was_reverted(cache, service, revision))
     return true;
 
   return api_revision_failed(cache, service->project, service->name, revision) &&
