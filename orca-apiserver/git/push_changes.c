@@ -52,6 +52,10 @@ json_t *push_hashes(const json_t *deploy, const json_t *encrypted) {
       json_t *part = secrets ? json_pack("[O, O]", spec, secrets) : json_incref(spec);
       add_hash(hashes, name_of(spec, id), part);
       json_decref(part);
+
+      AUTO_FREE char *spec_key = xasprintf(PUSH_SPEC_PREFIX "%s", id);
+      if (secrets)
+        add_hash(hashes, spec_key, spec);
     }
   if (json_object_get(deploy, "cluster"))
     add_hash(hashes, CLUSTER, json_object_get(deploy, "cluster"));
@@ -102,8 +106,13 @@ void push_remember(Model__GitState *state, json_t *hashes) {
   }
 }
 
+const char *push_spec_hash(const json_t *hashes, const char *name) {
+  AUTO_FREE char *key = xasprintf(PUSH_SPEC_PREFIX "%s", name);
+  return json_text(hashes, json_object_get(hashes, key) ? key : name);
+}
+
 char *push_placeholder(const char *word, const json_t *hashes, const Model__Pair *part) {
-  return hashes ? xasprintf("%s %s", word, json_text(hashes, part->key)) : xstrdup(word);
+  return hashes ? xasprintf("%s %s", word, push_spec_hash(hashes, part->key)) : xstrdup(word);
 }
 
 bool push_is_blocked(const Model__Pair *part) {
@@ -118,7 +127,7 @@ void push_forget_changed(Model__GitState *state, const json_t *hashes) {
 
   for (size_t i = 0; i < state->n_deployed; i++) {
     Model__Pair *part = state->deployed[i];
-    if (push_is_revision(part) || push_is_blocked(part))
+    if (push_is_revision(part) || starts_with(PB_STR(part->key), PUSH_SPEC_PREFIX) || push_is_blocked(part))
       continue;
 
     bool is_same = strcmp(json_text(hashes, PB_STR(part->key)), PB_STR(part->value)) == 0;

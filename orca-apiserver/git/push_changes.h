@@ -12,7 +12,12 @@
 #define PUSH_HASH_UNKNOWN "unknown" /* an unfinished deploy may have changed the part */
 #define PUSH_HASH_BLOCKED "blocked" /* its change could undo a rollback */
 
-/* Returns a placeholder for the part, which the caller frees. hashes: of the commit, or NULL. A removed part has an empty hash. */
+/* The hash of a Compose service includes its project's secret values. This prefix and the part's name are the key of its hash without them. */
+#define PUSH_SPEC_PREFIX "spec "
+
+/* Returns the part's hash without secret values, or "". */
+const char *push_spec_hash(const json_t *hashes, const char *name);
+/* Returns a placeholder with that hash, which the caller frees. hashes: of the commit, or NULL. A removed part has an empty hash. */
 char *push_placeholder(const char *word, const json_t *hashes, const Model__Pair *part);
 bool push_is_blocked(const Model__Pair *part);
 

@@ -10,6 +10,7 @@
 #include "common/spec/spec_table.h"
 #include "common/string_match.h"
 #include "orca-apiserver/git/push_changes.h"
+#include "orca-apiserver/git/push_revisions.h"
 #include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 #include "orca-apiserver/state/records.h"
 
@@ -44,6 +45,29 @@ void push_block_rolled_back(const struct api_cache *cache, Model__GitState *stat
   }
 }
 
+static bool changes_only_secrets(const Model__GitState *state, const json_t *hashes, const Model__Pair *part) {
+  AUTO_FREE char *key = xasprintf(PUSH_SPEC_PREFIX "%s", part->key);
+  const Model__Pair *spec = pairs_find(state->deployed, state->n_deployed, key);
+  const char *stored = PB_STR(part->value), *stored_spec = spec ? PB_STR(spec->value) : stored;
+  if (push_is_blocked(part) || starts_with(stored, PUSH_HASH_UNKNOWN))
+    return false;
+
+  return strcmp(stored, json_text(hashes, part->key)) != 0 && strcmp(stored_spec, push_spec_hash(hashes, part->key)) == 0;
+}
+
+void push_block_secret_changes(const struct api_cache *cache, Model__GitState *state, const json_t *hashes) {
+  AUTO_JSON json_t *rolled_back = push_rolled_back(cache, state);
+
+  json_each(id, rolled_back) {
+    Model__Pair *part = (Model__Pair *)PB_BORROW(pairs_find(state->deployed, state->n_deployed, json_as_text(id)));
+    if (!part || !changes_only_secrets(state, hashes, part) || !has_rollback(cache, part->key, 0))
+      continue;
+
+    AUTO_FREE char *block = push_placeholder(PUSH_HASH_BLOCKED, hashes, part);
+    api_set_text(&part->value, block);
+  }
+}
+
 void push_lift_blocks(Model__GitState *state, const json_t *hashes) {
   for (size_t i = 0; i < state->n_deployed; i++) {
     Model__Pair *part = state->deployed[i];
@@ -68,6 +92,14 @@ bool push_project_is_blocked(const Model__GitState *state, const char *part) {
   return false;
 }
 
+static void keep_stored_hash(const Model__GitState *state, json_t *hashes, const char *key) {
+  const Model__Pair *stored = pairs_find(state->deployed, state->n_deployed, key);
+  if (stored)
+    json_object_set_new(hashes, key, json_string(PB_STR(stored->value)));
+  else
+    json_object_del(hashes, key);
+}
+
 void push_keep_blocked_projects(Model__GitState *state, json_t *hashes) {
   const char *name;
   json_t *hash;
@@ -76,9 +108,15 @@ void push_keep_blocked_projects(Model__GitState *state, json_t *hashes) {
       spec_pairs_add(&state->base, "deployed", name, PUSH_HASH_UNKNOWN);
   }
 
-  for (size_t i = 0; i < state->n_deployed; i++)
-    if (push_project_is_blocked(state, state->deployed[i]->key))
-      json_object_set_new(hashes, state->deployed[i]->key, json_string(PB_STR(state->deployed[i]->value)));
+  for (size_t i = 0; i < state->n_deployed; i++) {
+    const Model__Pair *part = state->deployed[i];
+    if (!push_project_is_blocked(state, part->key))
+      continue;
+
+    AUTO_FREE char *spec_key = xasprintf(PUSH_SPEC_PREFIX "%s", part->key);
+    keep_stored_hash(state, hashes, part->key);
+    keep_stored_hash(state, hashes, spec_key);
+  }
 }
 
 const char *push_find_blocked(const Model__GitState *state) {

@@ -14,7 +14,9 @@ int push_refuse_for_rollback(const char *part, struct err *err);
 
 /* Blocks the changed parts with a manual rollback after since_ms, because later commits may still have the bad change. */
 void push_block_rolled_back(const struct api_cache *cache, Model__GitState *state, int64_t since_ms);
-/* Lifts the blocks of the parts that a commit changes again. A block without a hash gets this commit's. */
+/* Blocks the manually rolled back services that a commit would deploy again only because a secret value has changed. */
+void push_block_secret_changes(const struct api_cache *cache, Model__GitState *state, const json_t *hashes);
+/* Lifts the blocks of the parts whose specs a commit changes again. A block without a hash gets this commit's. */
 void push_lift_blocks(Model__GitState *state, const json_t *hashes);
 /* Returns whether the project has a blocked part. part: PROJECT or PROJECT/NAME. */
 bool push_project_is_blocked(const Model__GitState *state, const char *part);

@@ -129,6 +129,8 @@ void infra_prepare_deploy(struct infra_sync *s, const json_t *answer) {
 
     AUTO_JSON json_t *kept = inactive_names(s);
     push_lift_blocks(state, s->hashes);
+    if (!s->whole)
+      push_block_secret_changes(s->ctx->cache, state, s->hashes);
     s->omits_blocked = push_find_blocked(state) && can_deploy_partly(s);
     if (s->omits_blocked)
       omit_blocked_projects(s, state, removed, kept);
