@@ -4,7 +4,7 @@ import os
 import pytest
 from backups import read, service, write
 from orca import APP, busybox_image, docker, wait_for
-from servers.git_host import GitHost
+from servers.git_host import Checkout, GitHost
 from writers import Repository, service_text
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
@@ -83,7 +83,7 @@ def test_a_data_rollback_after_a_failed_atomic_push_stays(image, cluster, repo):
     assert read(cluster).split() == ["precious", "fixed"]
 
 
-def push_before_rollback(repo, files):
+def push_before_rollback(repo, files, later=None):
     """The webhook precedes a rollback of shop/web, but the fetch succeeds only after it. Returns the result."""
     cluster, bare = repo.cluster, repo.checkout.bare
     commit = repo.checkout.push(files)
@@ -93,6 +93,9 @@ def push_before_rollback(repo, files):
     cluster.ctl("rollback", "shop/web")
 
     os.rename(f"{bare}.hidden", bare)
+    if later:
+        return repo.wait(push(repo, later))
+
     assert cluster.api("POST", "/api/v1/git/key?forget_host=true").status == 200  # fetches without waiting for the poll
     return repo.wait(commit)
 
@@ -138,3 +141,67 @@ def test_an_inactive_profile_does_not_refuse_another_project(cluster, repo):
 
     state = push_before_rollback(repo, bank("first"))
     assert state["result"] == "deployed" and version(cluster) == "good", state
+
+
+def test_an_unrelated_push_does_not_deploy_a_commit_from_before_the_rollback(cluster, repo):
+    deploy(repo, shop("good"))
+    deploy(repo, shop("bad"))
+    state = push_before_rollback(repo, shop("worse"), later={"README": "unrelated"})
+    assert "could undo a rollback in project shop" in state["message"] and version(cluster) == "good"
+
+    deploy(repo, shop("fixed"))
+    assert version(cluster) == "fixed"
+
+
+def test_a_changed_compose_secret_keeps_a_rollback(cluster, repo):
+    def compose(value, password):
+        text = f"services:\n  web: {{image: '{APP}', environment: {{VERSION: {value}, DB_PASSWORD: '${{DB_PASSWORD}}'}}}}\n"
+        return {"services/shop/compose.yaml": text, "services/shop/.env": f"DB_PASSWORD={password}\n"}
+
+    deploy(repo, compose("good", "first-password"))
+    deploy(repo, compose("bad", "first-password"))
+    cluster.ctl("rollback", "shop/web")
+
+    for password in ("second-password", "third-password"):
+        state = repo.wait(push(repo, compose("bad", password)))
+        assert "could undo a rollback in project shop" in state["message"] and version(cluster) == "good"
+        assert state["rolled_back"] == ["shop/web"]
+
+    deploy(repo, compose("fixed", "third-password"))
+    assert version(cluster) == "fixed"
+
+
+def test_a_push_to_a_stopped_project_is_rolled_back_as_a_whole(image, cluster, tmp_path):
+    def files(value):
+        env = f'env.VERSION = "{value}"\n'
+        web = service(image, "web", more=f'{env}deploy.checkpoint = true\nrelease.command = ["sh", "-c", "echo {value} >>/data/words"]')
+        report = f'[[job]]\nname = "report"\nimage = "{image}"\nschedule = "0 3 29 2 *"\ndepends_on = ["web"]\n{env}'
+        return {"service.toml": web + service(image, "worker", more=env) + report}
+
+    def is_deployed(commit):
+        link = cluster.api("GET", "/api/v1/projects/shop/repository").json()
+        return link.get("commit") == commit and link["state"] == "deployed"
+
+    def await_version(name, value):
+        wait_for(lambda: cluster.ctl("exec", f"shop/{name}", "--", "sh", "-c", "echo $VERSION", check=False).stdout.strip() == value, 60, every=0.5)
+
+    with GitHost() as host:
+        url = host.create("acme/shop")
+        checkout = Checkout(host, "acme/shop", tmp_path / "shop")
+        checkout.push(files("old"))
+        cluster.ctl("repo", "connect", url, timeout=120)
+        for verb in (["stop", "shop/web"], ["stop", "shop/worker"], ["job", "stop", "shop/report"]):
+            cluster.ctl(*verb)
+
+        commit = checkout.push(files("new"))
+        cluster.ctl("webhooks", "test", cluster.api("GET", "/api/v1/webhooks").json()["webhooks"][0]["id"])
+        wait_for(lambda: is_deployed(commit), 60)
+        for name in ("worker", "web"):
+            cluster.ctl("start", f"shop/{name}")
+            await_version(name, "new")
+
+        cluster.ctl("rollback", "shop/web", "--with-data", "--yes", timeout=120)
+        for name in ("worker", "web"):
+            await_version(name, "old")
+        assert read(cluster, name="web") == "old"
+        assert cluster.api("GET", "/api/v1/jobs?project=shop").json()["jobs"][0]["revision"] == 1

@@ -3,6 +3,7 @@
 #include "orca-apiserver/deploy/build_request.h"
 #include "orca-apiserver/deploy/origins/reverted_masking.h"
 #include "orca-apiserver/git/push_changes.h"
+#include "orca-apiserver/git/push_revisions.h"
 #include "orca-apiserver/git/push_rollbacks.h"
 #include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 #include "tests/unit/apiserver/deploys/checkpoint_world.h"
@@ -247,6 +248,101 @@ static void a_data_rollback_counts_without_a_deploy_record(void **state) {
   assert_false(manual_rollback_since(&w->api.cache, "bank", NULL, before_ms));
 }
 
+static json_t *compose_hashes(const char *image, const char *password) {
+  AUTO_JSON json_t *body = json_pack("{s:[{s:s, s:s, s:s}], s:{s:{s:s}}}", "services", "project", "shop", "name", "web", "image", image, "secrets",
+                                     "shop", "PASSWORD", password);
+  return push_hashes(body, NULL);
+}
+
+static Model__GitState *pushed_state(struct world *w, const char *image) {
+  const Model__GitState deploying = {.services = (char *[]){TEXT("shop/web")}, .n_services = 1};
+  AUTO_JSON json_t *hashes = compose_hashes(image, "first");
+  Model__GitState *git = pb_new(&model__git_state__descriptor);
+  push_add_revisions(&w->api.cache, &deploying, hashes);
+  push_remember(git, hashes);
+  return git;
+}
+
+static bool commit_is_blocked(struct world *w, Model__GitState *git, const char *image, const char *password) {
+  AUTO_JSON json_t *hashes = compose_hashes(image, password);
+  push_lift_blocks(git, hashes);
+  push_block_secret_changes(&w->api.cache, git, hashes);
+  return push_find_blocked(git) != NULL;
+}
+
+static void a_changed_secret_does_not_lift_a_block(void **state) {
+  struct world *w = *state;
+  AUTO_PB Model__GitState *git = pushed_state(w, "good");
+  AUTO_JSON json_t *bad = compose_hashes("bad", "first");
+  record_rollback(w, "ada");
+  push_forget_changed(git, bad);
+  push_block_rolled_back(&w->api.cache, git, 0);
+
+  assert_true(commit_is_blocked(w, git, "bad", "second"));
+  assert_false(commit_is_blocked(w, git, "fixed", "second"));
+}
+
+static void a_changed_secret_does_not_repeat_a_rolled_back_push(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+  AUTO_PB Model__GitState *git = pushed_state(w, "bad");
+  assert_false(commit_is_blocked(w, git, "bad", "second"));
+
+  call(w, "POST", "/api/v1/services/web/rollback", 200);
+  assert_false(commit_is_blocked(w, git, "bad", "first"));
+  assert_false(commit_is_blocked(w, git, "fixed", "second"));
+  assert_true(commit_is_blocked(w, git, "bad", "second"));
+  assert_true(commit_is_blocked(w, git, "bad", "third"));
+  assert_false(commit_is_blocked(w, git, "fixed", "third"));
+}
+
+static bool is_listed_as_rolled_back(struct world *w, const Model__GitState *git) {
+  AUTO_JSON json_t *ids = push_rolled_back(&w->api.cache, git);
+  return json_array_size(ids) > 0;
+}
+
+static void revisions_that_follow_a_rollback_do_not_hide_it(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+  AUTO_PB Model__GitState *git = pushed_state(w, "bad");
+  call(w, "POST", "/api/v1/services/web/redeploy", 200);
+  assert_false(is_listed_as_rolled_back(w, git));
+
+  call(w, "POST", "/api/v1/services/web/rollback?to=1", 200);
+  call(w, "POST", "/api/v1/services/web/redeploy", 200);
+  assert_true(is_listed_as_rolled_back(w, git));
+  deploy_image(w, "x:2");
+  assert_true(is_listed_as_rolled_back(w, git));
+
+  call(w, "POST", "/api/v1/services/web/rollback?to=2", 200);
+  deploy_image(w, "x:3");
+  assert_false(is_listed_as_rolled_back(w, git));
+
+  call(w, "POST", "/api/v1/services/web/rollback?to=4", 200); /* the redeploy of revision 1 */
+  assert_true(is_listed_as_rolled_back(w, git));
+}
+
+static void an_image_webhook_is_refused_during_a_recovery(void **state) {
+  struct world *w = *state;
+  Model__Webhook hook = MODEL__WEBHOOK__INIT;
+  hook.id = TEXT("k3v7xq2a");
+  hook.project = TEXT("shop");
+  hook.service = TEXT("web");
+  hook.repo = TEXT("acme/shop");
+  hook.branch = TEXT("main");
+  put(w, "/webhooks/k3v7xq2a", &hook.base);
+
+  put_storage(w, T0);
+  struct api_request *r = ask(w, "POST", "/api/v1/webhooks/k3v7xq2a/test", "secret-admin", NULL, NULL, NULL);
+  assert_non_null(strstr(buf_str(&r->out), "the cluster is being restored: repeat the delivery"));
+  api_request_unref(r);
+  assert_int_equal(service(w, "web")->revision, 1);
+
+  put_storage(w, 0);
+  call(w, "POST", "/api/v1/webhooks/k3v7xq2a/test", 200);
+  assert_int_equal(service(w, "web")->revision, 2);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       SHOP_TEST(a_block_lasts_until_its_part_changes_again),
@@ -260,6 +356,10 @@ int main(void) {
       SHOP_TEST(a_new_image_replaces_the_restored_one),
       SHOP_TEST(a_plain_rollback_reports_only_wider_access),
       SHOP_TEST(an_atomic_revert_reports_wider_access),
+      SHOP_TEST(a_changed_secret_does_not_lift_a_block),
+      SHOP_TEST(a_changed_secret_does_not_repeat_a_rolled_back_push),
+      SHOP_TEST(revisions_that_follow_a_rollback_do_not_hide_it),
+      SHOP_TEST(an_image_webhook_is_refused_during_a_recovery),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
