@@ -241,6 +241,7 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
   bool pending = false, crashing = false, coming = false, checks_fail = false;
   const char *missing = "", *error = "", *old_error = ""; /* errors of desired instances, and of those that they replace */
   const char *release_wait = "";
+  bool is_held = cluster_is_held(cache);
   for (struct one one; next_instance(&all, &one);) {
     const Model__Instance *instance = one.instance;
     const Model__InstanceStatus *status = one.status;
@@ -275,6 +276,11 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
     }
     if (instance_is_lost(cache, instance)) {
       instance_lost_reason(cache, instance, v->lost, sizeof v->lost);
+      continue;
+    }
+    if (is_held && !one.use) { /* without metrics, its status may be from before the loss */
+      pending = true;
+      error = "not seen running since the cluster was restored";
       continue;
     }
     pending = pending || !*PB_STR(instance->node);

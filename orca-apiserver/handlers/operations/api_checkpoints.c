@@ -21,9 +21,15 @@ static char *describe_outage(const struct api_cache *cache, const Model__Checkpo
   snapshot_parts_find(cache, checkpoint->project, checkpoint->snapshot, &parts);
   snapshot_parts_omit_lost_replicas(cache, &parts);
 
-  for (size_t i = 0; i < parts.count; i++)
-    if (node_is_gone(cache, parts.copies[i]->node))
-      return xasprintf("its copy of volume %s is on the unreachable node %s", parts.records[i]->name, PB_STR(parts.copies[i]->node));
+  for (size_t i = 0; i < parts.count; i++) {
+    const char *node = PB_STR(parts.copies[i]->node);
+    if (node_is_gone(cache, node))
+      return xasprintf("its copy of volume %s is on the unreachable node %s", parts.records[i]->name, node);
+
+    /* Records of missing copies are not dropped until the hold ends. */
+    if (cluster_is_held(cache) && !node_found_copy(cache, node, parts.copies[i]->name))
+      return xasprintf("node %s has not reported its copy of volume %s", node, parts.records[i]->name);
+  }
   return NULL;
 }
 
@@ -147,11 +153,22 @@ static const Model__Operation *running_rollback(const struct api_cache *cache, c
   return NULL;
 }
 
+static bool has_reachable_copy(const struct api_cache *cache, const Model__Checkpoint *checkpoint) {
+  struct snapshot_parts parts;
+  snapshot_parts_find(cache, checkpoint->project, checkpoint->snapshot, &parts);
+
+  for (size_t i = 0; i < parts.count; i++)
+    if (!node_is_gone(cache, parts.copies[i]->node))
+      return true;
+  return false;
+}
+
 static int check_undo_limit(const struct api_cache *cache, const Model__Service *service, struct err *err) {
   unsigned count = 0;
   struct api_records all = api_records_of_project(cache, API_CHECKPOINTS, service->project);
   for (const Model__Checkpoint *checkpoint; (checkpoint = api_next(&all));)
-    count += checkpoint_kind(checkpoint) == CHECKPOINT_UNDO && checkpoint_member(cache, checkpoint, service->name);
+    count += checkpoint_kind(checkpoint) == CHECKPOINT_UNDO && checkpoint_member(cache, checkpoint, service->name) &&
+             has_reachable_copy(cache, checkpoint);
 
   if (count >= CHECKPOINT_UNDOS_MAX)
     return err_set(err, ERR_CONFLICT, "%s/%s already has %u undo checkpoints: delete one with `orcactl checkpoint rm`", service->project,

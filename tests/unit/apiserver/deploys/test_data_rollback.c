@@ -323,6 +323,37 @@ static void a_checkpoint_on_an_unreachable_node_is_unavailable(void **state) {
   assert_non_null(strstr(json_text(checkpoint, "error"), "unreachable node n1"));
 }
 
+static void a_held_cluster_does_not_trust_its_saved_checkpoints(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+  put_storage(w, T0);
+  put_node(w, "n1", true, NULL);
+
+  AUTO_JSON json_t *list = answer_to(w, "GET", "/api/v1/checkpoints", "secret-admin", NULL, NULL, NULL, 200);
+  assert_string_equal(json_text(json_array_get(json_object_get(list, "checkpoints"), 0), "state"), "unavailable");
+}
+
+static void put_undo_checkpoints(struct world *w, const char *snapshot) {
+  for (unsigned i = 0; i < CHECKPOINT_UNDOS_MAX; i++) {
+    AUTO_FREE char *key = xasprintf(KEY_CHECKPOINTS "shop/undo%u", i);
+    Model__Checkpoint undo = *chosen(w);
+    undo.restored = undo.id;
+    undo.id = strrchr(key, '/') + 1;
+    undo.snapshot = TEXT(snapshot);
+    put(w, key, &undo.base);
+  }
+}
+
+static void lost_undo_checkpoints_do_not_count_toward_the_limit(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+  put_undo_checkpoints(w, chosen(w)->snapshot);
+  json_decref(answer_to(w, "POST", ROLLBACK, "secret-admin", NULL, "checkpoint", chosen(w)->id, 409));
+
+  put_undo_checkpoints(w, "lost");
+  start_rollback(w);
+}
+
 static void the_start_phase_reports_causes_and_the_undo(void **state) {
   struct world *w = *state;
   roll_out(w, APP("2"), COMPLETE);
@@ -357,6 +388,8 @@ int main(void) {
       SHOP_TEST(the_archive_is_checked_again_before_the_stop),
       SHOP_TEST(notes_omit_failed_revisions_and_later_services),
       SHOP_TEST(a_checkpoint_on_an_unreachable_node_is_unavailable),
+      SHOP_TEST(a_held_cluster_does_not_trust_its_saved_checkpoints),
+      SHOP_TEST(lost_undo_checkpoints_do_not_count_toward_the_limit),
       SHOP_TEST(the_start_phase_reports_causes_and_the_undo),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
