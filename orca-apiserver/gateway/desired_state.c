@@ -12,6 +12,7 @@
 #include "orca-apiserver/gateway/overlay_message.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/gateway/container_variables.h"
+#include "orca-apiserver/state/backups/pending_restores.h"
 #include "orca-apiserver/state/processes/process_group.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 
@@ -86,6 +87,7 @@ static void add_assignment(Node__DesiredState *state, const struct api_desired *
   if (revision && revision->spec) {
     secrets_versions(cache, revision->spec, &a->secrets, &a->n_secrets);
     volume_bindings(cache, instance, revision->spec, a);
+    host_path_bindings(cache, instance, revision->spec, a);
     container_variables_add(cache, revision, d->config, a);
   }
   const Model__NodeStatus *node = revision && revision->spec && revision->spec->n_roles ? api_cache_node_status(cache, PB_STR(instance->node)) : NULL;

@@ -146,7 +146,8 @@ static void mark_volume_users(struct gateway *g, struct api_records instances, c
   char id[INSTANCE_ID_MAX];
   for (const Model__Instance *instance; (instance = api_next(&instances));) {
     const Model__ServiceSpec *spec = instance_spec(&g->api->cache, instance);
-    if (!spec || !spec->n_volumes || (volume && !api_spec_volume(spec, volume)))
+    bool is_user = volume ? spec_uses_volume(spec, volume) : spec && spec->n_volumes;
+    if (!is_user)
       continue;
     instance_id(id, PB_STR(instance->project), PB_STR(instance->service), instance->number);
     mark_instance(g, instance, id);

@@ -53,7 +53,19 @@ static const char *survivor_of(const struct api_cache *cache, const Model__Volum
   return volume_survives_on(cache, record);
 }
 
+/* Returns the directory that the local driver binds the volume to, or NULL. Accepts NULL. */
+static const char *bound_directory(const Model__Volume *volume) {
+  if (!volume || (*PB_STR(volume->driver) && strcmp(volume->driver, "local") != 0))
+    return NULL;
+
+  const char *device = spec_volume_option(volume, "device");
+  bool is_local_path = device[0] == '/' && device[1] != '/';
+  return is_local_path && strstr(spec_volume_option(volume, "o"), "bind") ? device : NULL;
+}
+
 const char *recovery_host_path(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  if (volume_exists(record) && record->storage == MODEL__VOLUME_STORAGE__STORAGE_DRIVER)
+    return bound_directory(volume_definition(cache, record->project, record->name));
   if (!volume_exists(record) || record->storage != MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
     return NULL;
 
@@ -304,6 +316,8 @@ bool recovery_has_failed(const struct api_cache *cache, const Model__Backup *b) 
   const Model__BackupUse *use = b->restore;
   for (size_t i = 0; use && use->ended_ms && *PB_STR(use->error) && i < use->n_lost_volumes; i++) {
     const Model__VolumeRecord *volume = volume_get(cache, b->project, use->lost_volumes[i], backup_restore_slot(cache, b), NULL);
+    if (volume_is_placeholder(volume))
+      return true;
     if (volume_exists(volume) && !volume_is_reachable(cache, volume) &&
         (!volume_current(volume) || volume_current(volume)->since_ms <= use->requested_ms))
       return true;
@@ -335,7 +349,7 @@ bool recovery_delays_deploys(const struct api_cache *cache) {
 
 bool recovery_volume_is_new(const Model__Operation *recovery, const Model__VolumeRecord *volume) {
   const Model__VolumeCopy *copy = volume_current(volume);
-  return copy && copy->since_ms >= recovery->created_ms && volume->state != MODEL__VOLUME_STATE__VOLUME_LOST;
+  return copy && copy->since_ms >= recovery->created_ms && volume->state != MODEL__VOLUME_STATE__VOLUME_LOST && !volume_is_placeholder(volume);
 }
 
 bool recovery_restores_database(const struct api_cache *cache, const Model__Service *service) {
@@ -437,6 +451,11 @@ static void mark_lost(struct volume_edit *edit, const struct recovery_volume *v)
     volume_create(edit, record, MODEL__VOLUME_STORAGE__STORAGE_DOCKER, MODEL__VOLUME_STATE__VOLUME_LOST);
   if (record->state != MODEL__VOLUME_STATE__VOLUME_FILLING || v->backup || v->database)
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, NOT_FOUND);
+
+  /* A failed restore can leave the driver's Docker volume behind, which must not count as the data's return. */
+  Model__VolumeCopy *copy = PB_BORROW(volume_current(record));
+  if (copy && v->action == RECOVERY_RESTORE && record->storage == MODEL__VOLUME_STORAGE__STORAGE_DRIVER)
+    api_set_text(&copy->origin, VOLUME_ORIGIN_PLACEHOLDER);
 }
 
 static Model__BackupUse *restore_request(const struct volume_edit *edit, const struct recovery_plan *plan, const Model__Backup *b) {

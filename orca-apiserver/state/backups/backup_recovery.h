@@ -30,7 +30,7 @@ struct recovery_plan {
 };
 void recovery_plan(const struct api_cache *cache, struct recovery_plan *ret);
 void recovery_plan_fini(struct recovery_plan *plan);
-/* Returns the path if the record is that of a host path which a service backs up, else NULL. Accepts NULL. */
+/* Returns the directory of a host path that a service backs up, or of a volume with bind options, else NULL. Accepts NULL. */
 const char *recovery_host_path(const struct api_cache *cache, const Model__VolumeRecord *record);
 /* Likewise for a writable host path that is mounted but not backed up. */
 const char *recovery_unsaved_host_path(const struct api_cache *cache, const Model__VolumeRecord *record);

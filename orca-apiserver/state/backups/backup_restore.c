@@ -11,6 +11,7 @@
 #include "common/crypto/crypto.h"
 #include "common/mutant.h"
 #include "common/spec/sandbox_name.h"
+#include "orca-apiserver/state/backups/pending_restores.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 #include "common/spec/engines/backup_rules.h"
@@ -94,7 +95,9 @@ int backup_restore_begin(struct volume_edit *edit, Model__Backup *b, struct err 
 
   const struct restore_rules rules = restore_rules_of(api_service_spec(edit->cache, api_cache_service(edit->cache, b->project, b->service, NULL)), b);
   for (size_t i = 0; i < b->n_volumes && count < BACKUP_VOLUMES_MAX; i++)
-    if (is_chosen(use, b->volumes[i]) && !(*request.loader && restore_rules_skip(&rules, b->volumes[i])))
+    if (*request.loader && restore_rules_skip(&rules, b->volumes[i]))
+      request.skipped = b->volumes[i];
+    else if (is_chosen(use, b->volumes[i]))
       names[count++] = *to ? to : b->volumes[i];
   if (!count)
     return err_set(err, ERR_NOT_FOUND, "backup %s has no volume %s", id, PB_STR(use->volume));
@@ -113,6 +116,7 @@ int backup_restore_begin(struct volume_edit *edit, Model__Backup *b, struct err 
                 !volume_definition(edit->cache, b->project, to);
   request.slot = *to ? "" : backup_restore_slot(edit->cache, b);
   request.count = count;
+  request.awaits_restore = volume_awaits_restore;
   request.node = beside && backup_node_may_read(edit->cache, b, PB_STR(b->node)) ? b->node : PB_STR(use->node);
 
   if (check_still_lost(edit->cache, b, err) < 0 || volume_begin_restore(edit, &request, err) < 0)

@@ -1,25 +1,29 @@
 #include "orca-apiserver/state/volumes/missing_data.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "common/bus/pb.h"
 
-bool volume_has_planned_restore(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  struct api_records backups = api_records_of_project(cache, API_BACKUPS, record->project);
-
-  for (const Model__Backup *backup; (backup = api_next(&backups));) {
-    const Model__BackupUse *use = backup->restore;
-    bool is_unfinished = use && (!use->ended_ms || *PB_STR(use->error));
-    if (is_unfinished && names_contain(use->lost_volumes, use->n_lost_volumes, record->name) &&
-        strcmp(PB_STR(backup->slot), PB_STR(record->slot)) == 0)
-      return true;
-  }
-  return false;
-}
-
 bool volume_is_placeholder(const Model__VolumeRecord *record) {
   const Model__VolumeCopy *copy = volume_current(record);
   return copy && strcmp(PB_STR(copy->origin), VOLUME_ORIGIN_PLACEHOLDER) == 0;
+}
+
+void volume_why_unrestored(const Model__VolumeRecord *record, char out[VOLUME_TEXT]) {
+  char id[VOLUME_ID_MAX];
+  volume_record_id(id, record);
+  snprintf(out, VOLUME_TEXT,
+           "volume %.130s has not been restored yet: if its restore has failed, run `orcactl operations retry` or `orcactl backup restore`", id);
+}
+
+int volume_check_restored(const Model__VolumeRecord *record, struct err *err) {
+  if (!volume_is_placeholder(record))
+    return 0;
+
+  char why[VOLUME_TEXT];
+  volume_why_unrestored(record, why);
+  return err_set(err, ERR_CONFLICT, "%s", why);
 }
 
 const Model__VolumeRecord *instance_placeholder(const struct api_cache *cache, const Model__Instance *instance, const Model__ServiceSpec *spec) {
@@ -36,11 +40,12 @@ const Model__VolumeRecord *instance_placeholder(const struct api_cache *cache, c
 bool job_awaits_data(const struct api_cache *cache, const Model__Instance *instance) {
   const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
   const Model__ServiceSpec *spec = instance_spec(cache, instance);
-  if (!instance->job || !status || status->phase != MODEL__PHASE__PHASE_WAITING || !spec || !spec->n_volumes)
+  if (!instance->job || !status || status->phase != MODEL__PHASE__PHASE_WAITING || !spec)
     return false;
 
-  for (size_t i = 0; i < spec->n_volumes; i++) {
-    const Model__VolumeRecord *record = volume_of_instance(cache, instance, PB_STR(spec->volumes[i]->source));
+  struct volume_use use;
+  for (size_t at = 0; spec_next_volume(spec, &at, &use);) {
+    const Model__VolumeRecord *record = volume_of_instance(cache, instance, use.name);
     if (record && record->state == MODEL__VOLUME_STATE__VOLUME_LOST)
       return true;
   }

@@ -6,10 +6,11 @@
 
 #define VOLUME_ORIGIN_PLACEHOLDER "empty until its restore" /* VolumeCopy.origin; stored, so it must not change */
 
-/* Returns whether a cluster recovery's restore of the volume is pending or has failed. */
-bool volume_has_planned_restore(const struct api_cache *cache, const Model__VolumeRecord *record);
 /* Returns whether a cluster recovery created the volume empty to restore a linked volume, and its own restore has not succeeded. Accepts NULL. */
 bool volume_is_placeholder(const Model__VolumeRecord *record);
+void volume_why_unrestored(const Model__VolumeRecord *record, char out[VOLUME_TEXT]);
+/* Fails for a placeholder, because a backup or snapshot of it would pass for the volume's newest data. */
+int volume_check_restored(const Model__VolumeRecord *record, struct err *err);
 /* Returns a volume of the instance that is still empty and awaits its restore, or NULL. */
 const Model__VolumeRecord *instance_placeholder(const struct api_cache *cache, const Model__Instance *instance, const Model__ServiceSpec *spec);
 /* Returns whether the run's volume bindings keep it from starting until a volume is replaced. */

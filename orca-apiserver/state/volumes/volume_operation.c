@@ -7,6 +7,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/text_elide.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/rollback_members.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
@@ -83,6 +84,9 @@ int volume_hold_for_backup(struct volume_edit *edit, const Model__VolumeRecord *
     volume_why_not_ready(held, why);
     return err_set(err, held->operation ? ERR_BUSY : ERR_CONFLICT, "%s", why);
   }
+  if (volume_check_restored(held, err) < 0)
+    return -1;
+
   Model__VolumeOperation op = MODEL__VOLUME_OPERATION__INIT;
   PB_SET(&op, work, MODEL__VOLUME_WORK__VOLUME_WORK_BACKUP);
   op.id = PB_BORROW(id);
@@ -189,12 +193,29 @@ static void keep_for_undo(Model__VolumeRecord *record, uint32_t replaced) {
   pb_free(undo);
 }
 
+/* The placeholder mark follows the content: a move or failover keeps it, and a write-back replaces it. */
+static void update_placeholder(Model__VolumeRecord *record, uint32_t next) {
+  if (!volume_is_placeholder(record))
+    return;
+
+  const Model__VolumeOperation *op = record->operation;
+  const Model__VolumeCopy *content = volume_copy(record, op->copy);
+  Model__VolumeCopy *active = PB_BORROW(volume_copy(record, next));
+  assert(content && active);
+
+  if (op->into)
+    api_set_text(&active->origin, content->origin);
+  else if (op->fill == MODEL__VOLUME_FILL__FILL_TRANSFER || is_failover(record))
+    api_set_text(&active->origin, VOLUME_ORIGIN_PLACEHOLDER);
+}
+
 static void switch_copies(struct volume_edit *edit, const struct volume_group *group) {
   for (size_t i = 0; i < group->count; i++) {
     Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
     const Model__VolumeOperation *op = record->operation;
     uint32_t next = op->into ? op->into : op->copy;
     rollback_members_mark_copy(record, next);
+    update_placeholder(record, next);
     replace_current(edit, record, next);
     if (op->saved)
       volume_set_replaced(edit, record, op->saved, op->id, true);

@@ -113,10 +113,11 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
       bind_loader(record, instance, b);
     else
       bind_current(cache, record, instance, spec, b);
-    if (!b->wait && placeholder)
-      b->wait =
-          xasprintf("volume %s/%s has not been restored yet: if its restore has failed, run `orcactl operations retry` or `orcactl backup restore`",
-                    instance->project, placeholder->name);
+    if (!b->wait && placeholder) {
+      char why[VOLUME_TEXT];
+      volume_why_unrestored(placeholder, why);
+      b->wait = xstrdup(why);
+    }
     if (!b->wait && image_volume_has_older_user(cache, instance, PB_STR(b->copy)))
       b->wait = xasprintf("the previous instance still uses volume %s/%s", instance->project, source);
     wait_for_seed(cache, record, spec->volumes[i], b);

@@ -128,14 +128,10 @@ void volume_join_filled(const struct volume_edit *edit, Model__VolumeRecord *rec
 }
 
 /* Nothing is emptied: a path of the host, or the storage of a driver, is taken as the node has it. */
-static void join_empty(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeOperation *shared) {
+static void join_empty(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeOperation *shared, const char *origin) {
   Model__VolumeOperation *op = volume_operation_join(edit, record, shared);
   const char *node = record->storage == STORAGE(SHARED) ? "" : op->node;
   PB_SET(op, fill, record->storage == STORAGE(DOCKER) ? FILL(EMPTY) : FILL(NONE));
-
-  bool is_placeholder = shared->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE && record->storage == STORAGE(DOCKER) &&
-                        volume_has_planned_restore(edit->cache, record);
-  const char *origin = is_placeholder ? VOLUME_ORIGIN_PLACEHOLDER : VOLUME_ORIGIN_EMPTY;
   PB_SET(op, copy, volume_add_copy(edit, record, node, NULL, MODEL__COPY_ROLE__COPY_NEW, origin)->number);
 }
 
@@ -155,6 +151,17 @@ static bool is_emptied(const struct volume_restore *request, const char *name) {
 /* What the loader has besides the restored volumes is changed by its hook, so it gets copies of these too. */
 static bool is_loaders(const struct api_cache *cache, const struct volume_restore *request, const char *name) {
   return *request->loader && api_spec_volume(api_service_spec(cache, api_cache_service(cache, request->project, request->loader, NULL)), name);
+}
+
+/* Returns whether the volume still needs its own restore after this one. */
+static bool stays_unrestored(const struct api_cache *cache, const struct volume_restore *request, const struct linked_volume *v) {
+  bool gets_dump = is_emptied(request, v->name) || strcmp(PB_STR(request->skipped), v->name) == 0;
+  if (!volume_exists(v->record) || is_named(request, v->name) || gets_dump)
+    return false;
+  if (volume_is_placeholder(v->record))
+    return true;
+
+  return !volume_is_reachable(cache, v->record) && request->awaits_restore && request->awaits_restore(cache, v->record);
 }
 
 static Model__VolumeRecord *open_or_create(struct volume_edit *edit, const struct volume_links *links, size_t at) {
@@ -179,8 +186,9 @@ static int join_restore(struct volume_edit *edit, const struct volume_restore *r
   if (named && v->storage == STORAGE(HOST_PATH) && check_no_backup_target(edit->cache, links->project, v->name, err) < 0)
     return -1;
 
+  bool unrestored = stays_unrestored(edit->cache, request, v);
   snprintf(origin, sizeof origin, "backup %s", request->backup);
-  if (!named && volume_is_placeholder(v->record) && !is_emptied(request, v->name))
+  if (unrestored)
     snprintf(origin, sizeof origin, "%s", VOLUME_ORIGIN_PLACEHOLDER);
 
   if (named)
@@ -192,7 +200,7 @@ static int join_restore(struct volume_edit *edit, const struct volume_restore *r
                    "volume %s/%s uses a driver and does not exist yet: run `orcactl volume reset %s/%s` or deploy the service first", links->project,
                    v->name, links->project, v->name);
   else
-    join_empty(edit, open_or_create(edit, links, at), shared);
+    join_empty(edit, open_or_create(edit, links, at), shared, unrestored ? VOLUME_ORIGIN_PLACEHOLDER : VOLUME_ORIGIN_EMPTY);
   return 0;
 }
 
@@ -291,25 +299,29 @@ int volume_begin_move(struct volume_edit *edit, const Model__VolumeRecord *recor
 
 /* ---- reset and revert ---- */
 
+static bool has_usable_data(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  return volume_is_reachable(cache, record) && !volume_is_placeholder(record);
+}
+
 int volume_begin_reset(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, const char *node, struct err *err) {
   struct volume_links links;
   char chosen[64];
   if (find_links(edit->cache, record, &links, err) < 0 || check_unused(edit->cache, record, true, err) < 0)
     return -1;
   bool elsewhere = record->storage != STORAGE(SHARED) && *node && strcmp(node, volume_home(record)) != 0;
-  if (record->storage != STORAGE(DOCKER) && volume_is_reachable(edit->cache, record) && !elsewhere)
+  if (record->storage != STORAGE(DOCKER) && has_usable_data(edit->cache, record) && !elsewhere)
     return err_set(err, ERR_UNPROCESSABLE, "%s/%s is outside Docker's data directory, so orca cannot empty it", record->project, record->name);
   links.volumes[0].replaced = true;
   if (volume_links_choose_node(edit->cache, &links, node, chosen, err) < 0)
     return -1;
   const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, chosen);
-  join_empty(edit, volume_edit_record(edit, record), &shared);
+  join_empty(edit, volume_edit_record(edit, record), &shared, VOLUME_ORIGIN_EMPTY);
   return 0;
 }
 
 /* Returns whether it has joined the operation. A path of the host stays as it is on the same node. */
 static int join_member_reset(struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeOperation *shared, struct err *err) {
-  bool stays = volume_is_reachable(edit->cache, record) && strcmp(shared->node, volume_home(record)) == 0;
+  bool stays = has_usable_data(edit->cache, record) && strcmp(shared->node, volume_home(record)) == 0;
   if (stays && record->storage == STORAGE(HOST_PATH))
     return 0;
   if (stays && record->storage != STORAGE(DOCKER))
@@ -317,7 +329,7 @@ static int join_member_reset(struct volume_edit *edit, const Model__VolumeRecord
                    record->name);
   if (check_free(edit->cache, record, err) < 0 || check_unused(edit->cache, record, true, err) < 0)
     return -1;
-  join_empty(edit, volume_edit_record(edit, record), shared);
+  join_empty(edit, volume_edit_record(edit, record), shared, VOLUME_ORIGIN_EMPTY);
   return 1;
 }
 
@@ -466,7 +478,7 @@ int volume_begin_failover(struct volume_edit *edit, const Model__VolumeRecord *r
     if (check_free(edit->cache, linked, err) < 0 || check_unused(edit->cache, linked, true, err) < 0)
       return -1;
     if (empty) {
-      join_empty(edit, volume_edit_record(edit, linked), &shared);
+      join_empty(edit, volume_edit_record(edit, linked), &shared, VOLUME_ORIGIN_EMPTY);
       continue;
     }
     Model__VolumeOperation *op = volume_operation_join(edit, volume_edit_record(edit, linked), &shared);

@@ -23,7 +23,10 @@ struct volume_restore {
   const char *node;    /* "": where the volumes are, or, if that node is gone, one that their users may run on */
   const char *loader;  /* the service whose restore_hook runs; "": none */
   const char *emptied; /* a volume of the loader whose new copy starts empty; may be NULL */
+  const char *skipped; /* a volume in the backup that gets its data from the dump instead; may be NULL */
   bool stop;           /* false: it is refused while an instance uses one of the volumes */
+  /* Selects the linked lost volumes that become placeholders: see missing_data.h. May be NULL. */
+  bool (*awaits_restore)(const struct api_cache *cache, const Model__VolumeRecord *record);
 };
 /* In the phase FILL, each named volume has operation.fill = FILL_BACKUP, and operation.copy is the copy to fill, on operation.node.
  * Further volumes join the operation: those of the same users that are not reachable start empty on that node, and the loader's others are cloned. */

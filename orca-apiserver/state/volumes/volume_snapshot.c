@@ -9,6 +9,7 @@
 #include "common/spec/pairs.h"
 #include "common/spec/postgres_version.h"
 #include "orca-apiserver/state/volumes/image_volume_lookup.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/snapshot_parts.h"
 
 #define DEFAULT_MAX_PAUSE_MS UINT64_C(10000)
@@ -159,7 +160,8 @@ int volume_snapshot_begin(struct volume_edit *edit, const struct volume_snapshot
 
   for (size_t i = 0; i < sources->count; i++) {
     assert(strcmp(sources->records[i]->project, sources->records[0]->project) == 0);
-    if (snapshot_check_volume(edit->cache, volume_edit_record(edit, sources->records[i]), err) < 0)
+    if (snapshot_check_volume(edit->cache, volume_edit_record(edit, sources->records[i]), err) < 0 ||
+        volume_check_restored(sources->records[i], err) < 0)
       return -1;
   }
 

@@ -556,3 +556,46 @@ def test_a_retry_restores_a_linked_volume_that_was_created_empty(cluster):
     [recovery] = [one["id"] for one in c.api("GET", "/api/v1/operations").json()["operations"] if one["kind"] == "restore-cluster"]
     c.ctl("operations", "retry", recovery, timeout=150)
     assert (read(c, name="both"), read(c, "/files/words", name="both")) == ("rows", "uploads")
+
+
+@pytest.mark.long
+def test_nothing_starts_on_unrestored_host_paths_and_driver_volumes(cluster):
+    c = cluster
+    names = ("linked", "pinned", "driver", "abandoned")
+    for name in names:
+        (c.dir / name).mkdir()
+
+    def with_path(name, more=""):
+        return service(IMAGE, name, [], f'mounts = ["{c.dir}/{name}:/data"]\nbackup = {{ host_paths = ["{c.dir}/{name}"] }}\n{more}')
+
+    def with_driver(name, more="", volumes=""):
+        volume = f'{{ source = "bound", target = "/data", options = {{ type = "none", o = "bind", device = "{c.dir}/driver" }} }}'
+        return service(IMAGE, name, [], more).replace("volumes = []", f"volumes = [{volume}{volumes}]")
+
+    link = with_driver("link", f'mounts = ["{c.dir}/linked:/a", "{c.dir}/abandoned:/b"]', ', "data:/db"')
+    services = service(IMAGE) + link + with_driver("driver") + with_path("linked") + with_path("abandoned") + with_path("pinned", on("n1"))
+    deploy(c, settings(local(c.dir / "disk")) + f'[policy]\nallow_host_paths = ["{c.dir}"]\n', services)
+    for name in ("db", *names):
+        write(c, name, name=name)
+        c.ctl("backup", "create", f"shop/{name}", timeout=120)
+    key = c.ctl("backup", "key", timeout=120).stdout.split()[0]
+    lose_master(c)
+
+    packs = {path: path.read_bytes() for name in names for path in (c.dir / "disk/shop" / name).glob("data/*/*")}
+    for path, content in packs.items():
+        path.write_bytes(bytes(len(content)))
+    for name in names:
+        (c.dir / name / "words").unlink()
+    return_held(c, key)
+    assert {one["status"] for one in c.api("GET", "/api/v1/status").json()["services"]} <= {"pending", "degraded"}
+    assert restore_cluster(c, key).returncode == 1
+    assert read(c) == "db"
+    assert [name for name in ("link", *names) if c.running(f"shop/{name}")] == []
+    assert "has not been restored" in " ".join(c.ctl("backup", "create", "shop/linked", check=False).stderr.split())
+
+    c.ctl("volume", "reset", "shop/" + str(c.dir / "abandoned").replace("/", ":"), "--yes")
+    write(c, "anew", name="abandoned")
+    for path, content in packs.items():
+        path.write_bytes(content)
+    c.ctl("operations", "retry", operation(c)["id"], timeout=200)
+    assert [read(c, name=name) for name in names] == ["linked", "pinned", "driver", "anew"]
