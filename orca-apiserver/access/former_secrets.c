@@ -56,6 +56,15 @@ const Model__Secret *former_secret_with_version(const struct api_cache *cache, c
   return newest;
 }
 
+const Model__Secret *former_secret_successor(const struct api_cache *cache, const Model__Secret *secret, uint64_t version, int64_t time_ms) {
+  const Model__Secret *found = secret->version > version ? secret : NULL;
+  struct api_records all = api_records_of_project(cache, API_SECRETS, SECRETS_FORMER);
+  for (const Model__Secret *former; (former = next_value(&all, secret));)
+    if (former->version > version && former->updated_ms >= time_ms && (!found || former->version < found->version))
+      found = former;
+  return found;
+}
+
 const Model__Secret *former_secret_last(const struct api_cache *cache, const Model__Secret *secret) {
   struct api_records all = api_records_of_project(cache, API_SECRETS, SECRETS_FORMER);
   for (const Model__Secret *former; (former = next_earlier_value(&all, secret));)

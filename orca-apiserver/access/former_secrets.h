@@ -18,6 +18,9 @@ bool former_secret_owner(const Model__Secret *former, struct former_owner *ret);
 const Model__Secret *former_secret_get(const struct api_cache *cache, const Model__Secret *secret, uint64_t mod);
 const Model__Secret *former_secret_with_version(const struct api_cache *cache, const Model__Secret *secret, uint64_t version); /* likewise */
 
+/* The first value after this version that had not been replaced at this time: a former value, `secret` or NULL. */
+const Model__Secret *former_secret_successor(const struct api_cache *cache, const Model__Secret *secret, uint64_t version, int64_t time_ms);
+
 /* The value that the last change of `secret` replaced; NULL: there was none, or it is not stored. */
 const Model__Secret *former_secret_last(const struct api_cache *cache, const Model__Secret *secret);
 

@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/spec/engines/engine.h"
+#include "common/spec/pairs.h"
 #include "common/spec/postgres_version.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/checkpoints/deleted_services.h"
@@ -152,11 +153,11 @@ json_t *checkpoint_secrets_former(const struct api_cache *cache, const struct ke
   return values;
 }
 
-/* An unreadable password fails the rollback when it is restored itself. */
-static bool contains_restored_password(const struct secret_edit *edit, const Model__Checkpoint *checkpoint, const struct buf *value) {
+/* Considers the passwords that were replaced before this time. An unreadable one fails the rollback when it is restored itself. */
+static bool contains_former_password(const struct secret_edit *edit, const Model__Checkpoint *checkpoint, const struct buf *value, int64_t time_ms) {
   for (size_t i = 0; i < checkpoint->n_secrets; i++) {
     const Model__Secret *former = former_value(edit->writer->cache, checkpoint->project, checkpoint->secrets[i]);
-    if (!former || !is_database_password(edit->writer->cache, checkpoint, checkpoint->secrets[i]->name))
+    if (!former || former->updated_ms >= time_ms || !is_database_password(edit->writer->cache, checkpoint, checkpoint->secrets[i]->name))
       continue;
 
     AUTO(buf_wipe) struct buf password = BUF_INIT(SECRETS_VALUE_MAX);
@@ -184,13 +185,37 @@ static const char *why_it_stays(const struct secret_edit *edit, const Model__Che
   const struct api_cache *cache = edit->writer->cache;
   if (!former)
     return "its earlier value is global or no longer stored";
-  if (contains_restored_password(edit, checkpoint, value))
+  if (contains_former_password(edit, checkpoint, value, INT64_MAX))
     return NULL;
 
   bool was_deployed = secret->link && former_secret_get(cache, secret, secret->link->former) == former;
   if (!was_deployed && former_secret_predates_rotation(cache, edit->ring, secret, buf_str(value), value->len))
     return "it was rotated with `orcactl secrets set`";
   return has_other_user(cache, checkpoint, secret->name) ? "a service or job outside the checkpoint uses it" : NULL;
+}
+
+/* pgBackRest's passphrase is not a login, and cannot be changed in the database. */
+static bool is_archive_secret(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const char *name) {
+  AUTO_FREE char *reference = xasprintf("${secrets.%s}", name);
+  for (size_t i = 0; i < checkpoint->n_members; i++) {
+    const Model__ServiceSpec *spec = holder_spec(cache, checkpoint, checkpoint->members[i]->name);
+    if (spec && strstr(PB_STR(pairs_value(spec->env, spec->n_env, "PGBACKREST_REPO1_CIPHER_PASS")), reference))
+      return true;
+  }
+  return false;
+}
+
+/* A password is changed in the database before its secret. If the secret changed before the checkpoint, the data therefore has the new password,
+ * although no client had restarted with it. Returns that value, which may be `secret`, or NULL. */
+static const Model__Secret *password_set_before(const struct secret_edit *edit, const Model__Checkpoint *checkpoint, const Model__Secret *secret,
+                                                const Model__Secret *former, const struct buf *value) {
+  const struct api_cache *cache = edit->writer->cache;
+  if (!former || checkpoint->restored || former->updated_ms >= checkpoint->moment_ms || is_archive_secret(cache, checkpoint, secret->name))
+    return NULL;
+  if (!contains_former_password(edit, checkpoint, value, checkpoint->moment_ms))
+    return NULL;
+
+  return former_secret_successor(cache, secret, former->version, checkpoint->moment_ms);
 }
 
 static int restore_secret(const struct secret_edit *edit, const Model__Checkpoint *checkpoint, const Model__SecretVersion *recorded,
@@ -206,6 +231,15 @@ static int restore_secret(const struct secret_edit *edit, const Model__Checkpoin
   AUTO(buf_wipe) struct buf value = BUF_INIT(SECRETS_VALUE_MAX);
   if (former && secrets_open(edit->ring, former, &value, err) < 0)
     return -1;
+
+  const Model__Secret *password = password_set_before(edit, checkpoint, secret, former, &value);
+  if (password) {
+    AUTO_FREE char *note = xasprintf("secret %s has the value that was set just before the checkpoint: if the database got that password later or "
+                                     "never, set it again in `orcactl db shell` after the rollback",
+                                     secret->name);
+    api_smap_slot(notes, note);
+    return password == secret ? 0 : secret_history_restore(edit, secret, password, NULL, err);
+  }
 
   const char *reason = why_it_stays(edit, checkpoint, secret, former, &value);
   AUTO_FREE char *note = reason ? xasprintf("secret %s keeps its new value: %s", secret->name, reason)

@@ -1,7 +1,7 @@
 /* The secret versions of a checkpoint.
  *
  * A rollback restores the values that deploys have replaced. An explicitly rotated value stays, because the old one may have been revoked, unless it
- * is a database's password or contains one: the restored database accepts only the old password. Threads: the loop's. */
+ * is a database's password or contains one: the restored database accepts only the password that it had. Threads: the loop's. */
 #ifndef ORCA_APISERVER_CHECKPOINTS_CHECKPOINT_SECRETS_H
 #define ORCA_APISERVER_CHECKPOINTS_CHECKPOINT_SECRETS_H
 
