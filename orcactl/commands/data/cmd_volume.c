@@ -4,9 +4,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/alloc.h"
 #include "common/http/http.h"
 #include "common/json.h"
 #include "common/text_elide.h"
+#include "orcactl/commands/data/checkpoint_warning.h"
 #include "orcactl/commands/data/cmd_volume.h"
 #include "orcactl/core/api.h"
 #include "orcactl/terminal/text.h"
@@ -284,6 +286,14 @@ int cmd_volume_failover(struct ctl *ctl) {
   return code;
 }
 
+/* Requires that volume_path() has accepted the argument. */
+static int warn_of_checkpoints(struct ctl *ctl, const char *consequence, struct err *err) {
+  const char *argument = ctl->argv[0], *slash = strchr(argument, '/'), *name = slash ? slash + 1 : argument;
+  AUTO_FREE char *project = slash ? xstrndup(argument, (size_t)(slash - argument)) : xstrdup(ctl_value(ctl, "project"));
+  AUTO_FREE char *volume = xstrndup(name, strcspn(name, "@"));
+  return checkpoint_warning(ctl, project, volume, consequence, err);
+}
+
 static void print_renamed(struct ctl *ctl, const json_t *reply) {
   view_say(stdout, "%s was renamed to %s", ctl->argv[0], json_text(reply, "volume"));
 }
@@ -297,6 +307,8 @@ int cmd_volume_rename(struct ctl *ctl) {
   AUTO_JSON json_t *body = json_pack("{s:o, s:b}", "to", name, "replace", ctl_flag(ctl, "replace"));
   AUTO_JSON json_t *reply = NULL;
   struct err err;
+  if (warn_of_checkpoints(ctl, "checkpoints may need this volume under its present name", &err) < 0)
+    return ctl_fail(ctl, &err);
 
   /* `orcactl stop` returns before the containers have exited. */
   for (unsigned polls = 0; api_call(ctl, "POST", path, body, &reply, &err) < 0; polls++) {
@@ -327,6 +339,11 @@ int cmd_volume_rm(struct ctl *ctl) {
   if (!volume_path(ctl, "", path))
     return CTL_USAGE;
   snprintf(whole, sizeof whole, "%s%s%.10s", path, copy ? "&copy=" : "", copy ? copy : "");
+
+  struct err err;
+  if (!copy && warn_of_checkpoints(ctl, "without this volume, checkpoints may be unable to restore their other volumes too", &err) < 0)
+    return ctl_fail(ctl, &err);
+
   int code = ctl_confirm_arguments(ctl, copy ? "Delete this old copy of" : "Delete all data in", "?");
   return code != CTL_OK ? code : api_show(ctl, "DELETE", whole, NULL, print_removed);
 }

@@ -7,6 +7,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/spec.h"
+#include "orcactl/commands/data/checkpoint_warning.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/current_project.h"
 #include "orcactl/infra/project_directory.h"
@@ -75,6 +76,8 @@ static int take_down(struct ctl *ctl, const char *project) {
     return ctl_fail(ctl, &err);
   if (!names.len)
     return report_empty(ctl, project);
+  if (checkpoint_warning(ctl, project, NULL, "checkpoints are deleted with their services", &err) < 0)
+    return ctl_fail(ctl, &err);
 
   AUTO_FREE char *question = xasprintf("Delete %s from project %s (context %s)?", buf_str(&names), project, ctl->context.name);
   int code = ctl_confirm(ctl, question);

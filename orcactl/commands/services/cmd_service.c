@@ -8,6 +8,7 @@
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "orcactl/commands/services/cmd_deploy.h"
+#include "orcactl/commands/data/checkpoint_warning.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/project_directory.h"
 #include "orcactl/infra/seeds.h"
@@ -158,6 +159,8 @@ static int remove_project(struct ctl *ctl) {
     return ctl_usage(ctl, "`rm --all` requires a project: add -p PROJECT, or run it in the project's directory");
   if (!ctl_flag(ctl, "purge"))
     return stop_all(ctl, project);
+  if (checkpoint_warning(ctl, project, NULL, "checkpoints are deleted with their services", &err) < 0)
+    return ctl_fail(ctl, &err);
 
   AUTO_FREE char *question = xasprintf("Delete all services and jobs in project %s? Volumes will be kept.", project);
   int rc = ctl_confirm(ctl, question);
@@ -176,7 +179,7 @@ int cmd_rm(struct ctl *ctl) {
     return ctl_usage(ctl, "`rm` requires NAME... or --all");
   if (!ctl_flag(ctl, "purge"))
     return change(ctl, ctl->argc, "DELETE", "", "", NULL, "stopped; run `orcactl rm --purge` to delete it");
-  int rc = ctl_confirm_arguments(ctl, "Delete", ", including the spec and all revisions?");
+  int rc = ctl_confirm_arguments(ctl, "Delete", ", including the spec, all revisions and checkpoints?");
   return rc == CTL_OK ? change(ctl, ctl->argc, "DELETE", "", "purge=true", NULL, "removed") : rc;
 }
 
