@@ -194,6 +194,15 @@ static int add_data_of_clients(const struct workloads *all, Model__Checkpoint *c
   return 0;
 }
 
+static bool covers_volume(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const char *name) {
+  const Model__VolumeRecord *record = volume_get(cache, checkpoint->project, name, "", NULL);
+  AUTO_FREE char *prefix = xasprintf("%s/", checkpoint->project);
+  if (record && record->renamed_to && strncmp(record->renamed_to, prefix, strlen(prefix)) == 0)
+    name = record->renamed_to + strlen(prefix);
+
+  return names_contain(checkpoint->volumes, checkpoint->n_volumes, name);
+}
+
 void checkpoint_find_uncovered(const struct workloads *all, const struct workload *workload, const Model__Checkpoint *checkpoint,
                                struct api_smap *ret) {
   for (size_t i = 0; i < workload->outside.count; i++)
@@ -206,7 +215,7 @@ void checkpoint_find_uncovered(const struct workloads *all, const struct workloa
   struct volume_use use;
   for (size_t at = 0; before && spec_next_volume(before, &at, &use);) {
     AUTO_FREE char *text = use.path ? xasprintf("bind mount %s", use.path) : xasprintf("volume %s", use.name);
-    if (!names_contain(checkpoint->volumes, checkpoint->n_volumes, use.name))
+    if (!covers_volume(all->cache, checkpoint, use.name))
       api_smap_slot(ret, text);
   }
 

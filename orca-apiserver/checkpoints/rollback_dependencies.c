@@ -16,7 +16,7 @@ struct search {
 
 static void require(struct search *s, struct rollback_item *needed) {
   const struct workload *workload = needed->workload;
-  if (needed->revision || !workload->service)
+  if (needed->revision || needed->renamed || !workload->service)
     return;
 
   if (deleted_name_is_reused(s->plan->all.cache, workload->wanted->spec)) {

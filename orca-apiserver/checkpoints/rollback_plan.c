@@ -94,6 +94,21 @@ static bool starts_after_switch(const struct rollback_item *item, const Model__D
   return !item->member->stopped || ran_before_rollback(item->workload, work);
 }
 
+/* After a volume's rename, only a database with an unchanged image has a revision that both starts and matches the data. */
+static void choose_revision(const struct workloads *all, struct rollback_item *item) {
+  if (!item->member || !item->member->revision)
+    return;
+
+  const struct workload *workload = item->workload;
+  const Model__ServiceSpec *spec = api_spec(all->cache, all->project, workload->name, item->member->revision);
+  item->renamed = rollback_renamed_volume(all->cache, spec);
+
+  if (!item->renamed)
+    item->revision = item->member->revision;
+  else if (workload_is_database(workload) && strcmp(PB_STR(spec->image), PB_STR(workload->wanted->spec->image)) == 0)
+    item->revision = workload->wanted->number;
+}
+
 struct rollback_plan rollback_plan_new(const struct api_cache *cache, const struct keyring *ring, const Model__Checkpoint *checkpoint,
                                        const Model__DataRollbackWork *work) {
   struct rollback_plan plan = {.checkpoint = checkpoint, .all = workloads_of_project(cache, checkpoint->project)};
@@ -105,7 +120,7 @@ struct rollback_plan rollback_plan_new(const struct api_cache *cache, const stru
     if (workload_is_task(workload) || (!item.member && !workload_is_client(workload, checkpoint)))
       continue;
 
-    item.revision = item.member ? item.member->revision : 0;
+    choose_revision(&plan.all, &item);
     item.starts = starts_after_switch(&item, work);
     item.resumes = item.starts && !ran_before_rollback(workload, work);
     plan.items[plan.count++] = item;
@@ -371,6 +386,9 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
       return err_set(err, cause.code, "%s/%s cannot return to revision %" PRIu64 ": %s", plan->all.project, item->workload->name, item->revision,
                      cause.msg);
 
+    if (item->renamed && !item->revision)
+      add_note(plan, xasprintf("%s stays stopped until you deploy its earlier version with the new name of volume %s: %s", item->workload->name,
+                               item->renamed->name, item->renamed->renamed_to));
     if (item->resumes)
       add_note(plan, xasprintf("%s was stopped after the checkpoint, and is started again", item->workload->name));
     if (item->is_recreated)

@@ -11,6 +11,7 @@ struct rollback_item {
   const Model__CheckpointMember *member; /* NULL: it became a client after the checkpoint */
   uint64_t revision;                     /* that it returns to; 0: none matches the data */
   const Model__ServiceSpec *missing;     /* a deleted service that this revision needs, or NULL */
+  const Model__VolumeRecord *renamed;    /* a volume whose former name keeps the checkpoint's revision from starting, or NULL */
   bool starts;
   bool resumes;            /* it starts although it was stopped before the rollback */
   bool is_recreated;       /* it replaces a deleted dependency, and keeps its current revision */

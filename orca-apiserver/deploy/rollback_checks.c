@@ -10,10 +10,21 @@
 #include "orca-apiserver/deploy/major_versions.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/state/processes/process_group.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/team/team_policy.h"
 
 static bool is_project(void *own, const char *project) {
   return strcmp(own, project) == 0;
+}
+
+const Model__VolumeRecord *rollback_renamed_volume(const struct api_cache *cache, const Model__ServiceSpec *target) {
+  const Model__ServiceSpec *deployed = api_deployed_spec(cache, target->project, target->name);
+  struct api_records all = volumes_of_project(cache, target->project);
+
+  for (const Model__VolumeRecord *record; (record = api_next(&all));)
+    if (record->renamed_to && spec_uses_volume(target, record->name) && !spec_uses_volume(deployed, record->name))
+      return record;
+  return NULL;
 }
 
 int rollback_check_revision(const struct api_cache *cache, const Model__Service *service, uint64_t number,
@@ -22,6 +33,12 @@ int rollback_check_revision(const struct api_cache *cache, const Model__Service 
     return -1;
 
   const Model__ServiceSpec *spec = api_spec(cache, service->project, service->name, number);
+  const Model__VolumeRecord *renamed = rollback_renamed_volume(cache, spec);
+  if (renamed)
+    return err_set(err, ERR_CONFLICT,
+                   "revision %" PRIu64 " of %s/%s mounts volume %s, which was renamed to %s: deploy that version with the new name", number,
+                   service->project, service->name, renamed->name, renamed->renamed_to);
+
   AUTO_PB Model__Revision *target = team_rollback_target(cache, service, number);
   if (team_auth_is_on(target->spec->proxy) && team_auth_bypass(spec))
     return err_set(err, ERR_UNPROCESSABLE, "revision %" PRIu64 " of %s/%s has `%s`, which bypasses the team login: deploy its image instead", number,

@@ -10,5 +10,7 @@ int rollback_check_revision(const struct api_cache *cache, const Model__Service 
 
 /* Checks that the service's process group stays on one image and environment. The revision must exist. */
 int rollback_check_group(const struct api_cache *cache, const Model__Service *service, uint64_t number, struct err *err);
+/* Returns a volume that the earlier spec mounts by its former name, so that it could not start, or NULL. */
+const Model__VolumeRecord *rollback_renamed_volume(const struct api_cache *cache, const Model__ServiceSpec *target);
 
 #endif

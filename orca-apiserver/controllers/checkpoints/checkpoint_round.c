@@ -105,6 +105,17 @@ static void discard(struct volume_edit *edit, const Model__Checkpoint *checkpoin
   checkpoint_delete(edit->cache, checkpoint, edit->txn);
 }
 
+/* Deleting a service keeps its data, and an undo checkpoint has the only copy of the writes that were rolled back. */
+static void remove_obsolete(struct volume_edit *edit, const Model__Checkpoint *checkpoint) {
+  if (checkpoint_kind(checkpoint) != CHECKPOINT_UNDO || edit->now_ms >= checkpoint_expires_ms(checkpoint)) {
+    discard(edit, checkpoint);
+    return;
+  }
+
+  volume_snapshot_keep_as_old_copies(edit, checkpoint->project, checkpoint->snapshot);
+  checkpoint_delete(edit->cache, checkpoint, edit->txn);
+}
+
 /* ---- starting ---- */
 
 /* covered: gets the names of the checkpoint's owners. */
@@ -293,7 +304,7 @@ bool checkpoint_round(struct record_writer *writer, const struct keyring *ring, 
       continue;
 
     struct volume_edit edit = volume_edit_begin(writer, txn, ACTOR);
-    discard(&edit, checkpoint);
+    remove_obsolete(&edit, checkpoint);
     volume_edit_end(&edit);
     writer_serialize_spec_change(writer, txn); /* with a request that starts a rollback to it */
   }

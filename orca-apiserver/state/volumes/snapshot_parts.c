@@ -53,7 +53,7 @@ const char *snapshot_parts_problem(const struct snapshot_parts *parts) {
     if (!parts->copies[i]->has_moment_ms)
       return "the snapshot is incomplete";
     if (strcmp(id, PB_STR(parts->copies[i]->snapshot->volume)) != 0)
-      return "one of the snapshot's volumes was renamed";
+      return "one of the snapshot's volumes was renamed, and is usable only under its former name";
   }
   return NULL;
 }

@@ -18,7 +18,7 @@
 /* ---- sources ---- */
 
 static bool has_data(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  return volume_exists(record) && record->state != MODEL__VOLUME_STATE__VOLUME_FILLING && !record->unwritten &&
+  return volume_exists(record) && record->state != MODEL__VOLUME_STATE__VOLUME_FILLING && !record->unwritten && !record->renamed_to &&
          !volume_has_outlived_node(cache, record);
 }
 
@@ -219,6 +219,14 @@ void volume_snapshot_discard(struct volume_edit *edit, const char *project, cons
       pb_free(TAKE(record->operation));
     volume_set_role(edit, record, number, MODEL__COPY_ROLE__COPY_DISCARDED, false);
   }
+}
+
+void volume_snapshot_keep_as_old_copies(struct volume_edit *edit, const char *project, const char *id) {
+  struct snapshot_parts parts;
+  snapshot_parts_find(edit->cache, project, id, &parts);
+
+  for (size_t i = 0; i < parts.count; i++)
+    volume_set_replaced(edit, volume_edit_record(edit, parts.records[i]), parts.copies[i]->number, id, true);
 }
 
 /* Member 1 has no slot for a host path, but needs one for the volume that stands in for it. */

@@ -47,6 +47,8 @@ struct volume_snapshot_status volume_snapshot_status(const struct api_cache *cac
 
 /* Cancels the snapshot or discards its copies. Changes nothing if none is left. */
 void volume_snapshot_discard(struct volume_edit *edit, const char *project, const char *id);
+/* Turns a complete snapshot into old copies, which `orcactl volume revert` can restore until they expire. */
+void volume_snapshot_keep_as_old_copies(struct volume_edit *edit, const char *project, const char *id);
 
 /* Turns the copies of a complete snapshot into ready volumes of another project, under their portable names. No data is copied. The volumes of a
  * managed PostgreSQL primary become those of member 1, which can start without other members and without an archive. */

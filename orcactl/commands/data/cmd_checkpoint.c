@@ -66,7 +66,7 @@ static void print_affected(FILE *to, const json_t *item) {
   long long from = json_int(item, "from"), target = json_int(item, "to");
 
   if (!target)
-    view_say(to, "  %s%s: stays stopped, because it did not use this data at the checkpoint", name, kind);
+    view_say(to, "  %s%s: stays stopped, because none of its revisions matches the restored data", name, kind);
   else if (from == target)
     view_say(to, "  %s%s: keeps revision %lld%s", name, kind, target, stopped);
   else

@@ -11,7 +11,7 @@ import { Notice } from "../../ui/notice.js";
 type Plan = Schema<"DataRollbackPlan">;
 
 function effectOf({ from, to, starts }: Plan["affected"][number]): string {
-  if (!to) return "stays stopped, because it did not use this data at the checkpoint";
+  if (!to) return "stays stopped, because none of its revisions matches the restored data";
 
   const revision = from === to ? `keeps revision ${to}` : `returns from revision ${from} to ${to}`;
   return starts ? revision : `${revision}, and stays stopped`;

@@ -1,0 +1,74 @@
+/* Checkpoints across password rotations and volume renames. */
+#include "tests/unit/apiserver/deploys/checkpoint_world.h"
+
+#define RENAMED_APP SERVICE("web", "'deploy':{'checkpoint':true},'volumes':['uploads:/f'],'env':{'URL':'${secrets.URL}'}")
+
+static void roll_back(struct world *w) {
+  start_rollback(w);
+  end_instance(w, "worker");
+  assert_true(advance(w)->irreversible);
+}
+
+static void rotate(struct world *w, const char *password) {
+  AUTO_FREE char *url = xasprintf("postgres://app:%s@db/app", password);
+  set_secret(w, "DB", password);
+  set_secret(w, "URL", url);
+}
+
+/* The checkpoint is from after the rotation, while all clients still run with the first password. */
+static void deploy_with_rotation(struct world *w) {
+  rotate(w, "second");
+  roll_out(w, APP("2"), COMPLETE);
+
+  AUTO_PB Model__Checkpoint *checkpoint = api_copy_or_new(chosen(w), &model__checkpoint__descriptor);
+  for (size_t i = 0; i < checkpoint->n_secrets; i++)
+    PB_SET(checkpoint->secrets[i], version, 1);
+
+  usleep(2000);
+  PB_SET(checkpoint, moment_ms, api_now_ms(&w->api));
+
+  struct storec_txn *txn = storec_txn_new();
+  checkpoint_put(&w->api.cache, checkpoint, txn);
+  world_commit(w, txn, api_ignore_commit, NULL);
+}
+
+static void a_password_rotated_with_the_deploy_stays(void **state) {
+  struct world *w = *state;
+  deploy_with_rotation(w);
+  expect_in_plan(w, chosen(w)->id, "secret DB has the value that was set just before");
+
+  roll_back(w);
+  assert_true(secret_is(w, "DB", "second") && secret_is(w, "URL", "postgres://app:second@db/app"));
+}
+
+static void a_later_rotation_returns_to_that_password(void **state) {
+  struct world *w = *state;
+  deploy_with_rotation(w);
+  rotate(w, "third");
+
+  roll_back(w);
+  assert_true(secret_is(w, "DB", "second") && secret_is(w, "URL", "postgres://app:second@db/app"));
+}
+
+static void a_renamed_volume_is_copied_under_its_new_name(void **state) {
+  struct world *w = *state;
+  call(w, "POST", "/api/v1/services/web/stop", 200);
+  end_instance(w, "web");
+  json_decref(answer_to(w, "POST", "/api/v1/volumes/files/rename?project=shop", "secret-admin", "{\"to\":\"shop/uploads\"}", NULL, NULL, 200));
+
+  roll_out(w, RENAMED_APP, COMPLETE);
+  assert_null(checkpoint_service_error(service(w, "web")));
+  assert_true(names_contain(chosen(w)->volumes, chosen(w)->n_volumes, "uploads"));
+  assert_int_equal(chosen(w)->n_uncovered, 0);
+
+  expect_in_plan(w, chosen(w)->id, "web stays stopped until you deploy its earlier version");
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      SHOP_TEST(a_password_rotated_with_the_deploy_stays),
+      SHOP_TEST(a_later_rotation_returns_to_that_password),
+      SHOP_TEST(a_renamed_volume_is_copied_under_its_new_name),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
