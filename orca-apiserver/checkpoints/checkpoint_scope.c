@@ -10,6 +10,7 @@
 #include "common/spec/rollout/routing_change.h"
 #include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec.h"
+#include "common/string_match.h"
 #include "orca-apiserver/checkpoints/checkpoint_secrets.h"
 #include "orca-apiserver/checkpoints/deleted_services.h"
 #include "orca-apiserver/state/build_records.h"
@@ -91,11 +92,11 @@ bool checkpoint_is_due(const struct workloads *all, const struct workload *workl
   return false;
 }
 
-static bool keeps_database_version(const struct workload *workload) {
-  if (!workload_is_database(workload) || !workload->running || workload->wanted->spec->release)
+bool checkpoint_keeps_database_version(const struct workload *workload, const Model__Revision *before) {
+  if (!workload_is_database(workload) || !before || workload->wanted->spec->release)
     return false;
 
-  const Model__ServiceSpec *old = workload->running->spec, *next = workload->wanted->spec;
+  const Model__ServiceSpec *old = before->spec, *next = workload->wanted->spec;
   if (postgres_has_members(old) && postgres_has_members(next))
     return !postgres_majors_differ(old, next);
 
@@ -107,7 +108,7 @@ static bool keeps_database_version(const struct workload *workload) {
 
 bool checkpoint_is_optional(const struct workloads *all) {
   for (size_t i = 0; i < all->count; i++)
-    if (all->list[i].changes && !keeps_database_version(&all->list[i]))
+    if (all->list[i].changes && !checkpoint_keeps_database_version(&all->list[i], all->list[i].running))
       return false;
   return true;
 }
@@ -197,7 +198,7 @@ static int add_data_of_clients(const struct workloads *all, Model__Checkpoint *c
 static bool covers_volume(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const char *name) {
   const Model__VolumeRecord *record = volume_get(cache, checkpoint->project, name, "", NULL);
   AUTO_FREE char *prefix = xasprintf("%s/", checkpoint->project);
-  if (record && record->renamed_to && strncmp(record->renamed_to, prefix, strlen(prefix)) == 0)
+  if (record && record->renamed_to && starts_with(record->renamed_to, prefix))
     name = record->renamed_to + strlen(prefix);
 
   return names_contain(checkpoint->volumes, checkpoint->n_volumes, name);

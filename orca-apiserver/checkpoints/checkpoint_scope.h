@@ -8,6 +8,8 @@
 
 /* Returns whether the workload takes checkpoints, and a waiting revision belongs to its deploy. */
 bool checkpoint_is_due(const struct workloads *all, const struct workload *workload);
+/* Returns whether the workload is a database whose wanted revision cannot migrate the data of `before`, which may be NULL. */
+bool checkpoint_keeps_database_version(const struct workload *workload, const Model__Revision *before);
 /* Returns whether the deploy only changes settings of databases. It migrates no data and may be a repair, so a failed checkpoint does not stop it. */
 bool checkpoint_is_optional(const struct workloads *all);
 

@@ -210,7 +210,7 @@ static bool is_archive_secret(const struct api_cache *cache, const Model__Checkp
 static const Model__Secret *password_set_before(const struct secret_edit *edit, const Model__Checkpoint *checkpoint, const Model__Secret *secret,
                                                 const Model__Secret *former, const struct buf *value) {
   const struct api_cache *cache = edit->writer->cache;
-  if (!former || checkpoint->restored || former->updated_ms >= checkpoint->moment_ms || is_archive_secret(cache, checkpoint, secret->name))
+  if (!former || checkpoint->restored || is_archive_secret(cache, checkpoint, secret->name))
     return NULL;
   if (!contains_former_password(edit, checkpoint, value, checkpoint->moment_ms))
     return NULL;
@@ -235,7 +235,7 @@ static int restore_secret(const struct secret_edit *edit, const Model__Checkpoin
   const Model__Secret *password = password_set_before(edit, checkpoint, secret, former, &value);
   if (password) {
     AUTO_FREE char *note = xasprintf("secret %s has the value that was set just before the checkpoint: if the database got that password later or "
-                                     "never, set it again in `orcactl db shell` after the rollback",
+                                     "never, run `orcactl secrets set` with the earlier value after the rollback, and restart its users",
                                      secret->name);
     api_smap_slot(notes, note);
     return password == secret ? 0 : secret_history_restore(edit, secret, password, NULL, err);

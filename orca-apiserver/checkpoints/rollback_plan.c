@@ -94,19 +94,29 @@ static bool starts_after_switch(const struct rollback_item *item, const Model__D
   return !item->member->stopped || ran_before_rollback(item->workload, work);
 }
 
-/* After a volume's rename, only a database with an unchanged image has a revision that both starts and matches the data. */
-static void choose_revision(const struct workloads *all, struct rollback_item *item) {
+/* A child follows the revision of its parent, so it cannot return without it. */
+static const Model__VolumeRecord *renamed_volume_of_group(const struct rollback_plan *plan, const Model__ServiceSpec *spec) {
+  const struct api_cache *cache = plan->all.cache;
+  const Model__VolumeRecord *own = rollback_renamed_volume(cache, spec);
+  const Model__CheckpointMember *parent = spec_inherits(spec) ? checkpoint_member(cache, plan->checkpoint, spec->inherit) : NULL;
+  if (own || !parent || !parent->revision)
+    return own;
+
+  return rollback_renamed_volume(cache, api_spec(cache, plan->all.project, parent->name, parent->revision));
+}
+
+/* After a volume's rename, only a database with an unchanged version has a revision that both starts and matches the data. */
+static void choose_revision(const struct rollback_plan *plan, struct rollback_item *item) {
   if (!item->member || !item->member->revision)
     return;
 
-  const struct workload *workload = item->workload;
-  const Model__ServiceSpec *spec = api_spec(all->cache, all->project, workload->name, item->member->revision);
-  item->renamed = rollback_renamed_volume(all->cache, spec);
+  const Model__Revision *recorded = api_cache_revision(plan->all.cache, plan->all.project, item->member->name, item->member->revision);
+  item->renamed = renamed_volume_of_group(plan, recorded->spec);
 
   if (!item->renamed)
-    item->revision = item->member->revision;
-  else if (workload_is_database(workload) && strcmp(PB_STR(spec->image), PB_STR(workload->wanted->spec->image)) == 0)
-    item->revision = workload->wanted->number;
+    item->revision = recorded->number;
+  else if (checkpoint_keeps_database_version(item->workload, recorded))
+    item->revision = item->workload->wanted->number;
 }
 
 struct rollback_plan rollback_plan_new(const struct api_cache *cache, const struct keyring *ring, const Model__Checkpoint *checkpoint,
@@ -120,7 +130,7 @@ struct rollback_plan rollback_plan_new(const struct api_cache *cache, const stru
     if (workload_is_task(workload) || (!item.member && !workload_is_client(workload, checkpoint)))
       continue;
 
-    choose_revision(&plan.all, &item);
+    choose_revision(&plan, &item);
     item.starts = starts_after_switch(&item, work);
     item.resumes = item.starts && !ran_before_rollback(workload, work);
     plan.items[plan.count++] = item;

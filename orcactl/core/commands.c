@@ -146,7 +146,7 @@ const struct ctl_command ctl_commands[] = {
    "Volumes are kept. `orcactl undelete` restores a deleted service for up to 7 days.",
    "orcactl rm --purge shop/web\norcactl rm --all --purge -p shop",
    {OF_PROJECT, {"all", 0, NULL, "select all services and jobs in --project, or in the current directory's project"},
-    {"purge", 0, NULL, "also delete the spec and all revisions"}, {"force", 'f', NULL, "same as --yes"}}},
+    {"purge", 0, NULL, "also delete the spec, all revisions and checkpoints"}, {"force", 'f', NULL, "same as --yes"}}},
   {"down", "", 0, 0, cmd_down, "delete a project's services and jobs; keep its data",
    "Lists all services and jobs in the project, including any that are not in its files, and deletes them after you confirm. Without -p or -f, the\n"
    "current directory must be services/PROJECT or contain the Compose file; parent directories are not searched. Secrets are kept, and so are\n"

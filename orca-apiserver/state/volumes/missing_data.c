@@ -31,7 +31,7 @@ const Model__VolumeRecord *instance_placeholder(const struct api_cache *cache, c
 
   for (size_t at = 0; spec_next_volume(spec, &at, &use);) {
     const Model__VolumeRecord *record = volume_of_instance(cache, instance, use.name);
-    if (volume_is_placeholder(record))
+    if (volume_is_placeholder(record) && (!use.path || strcmp(volume_home(record), PB_STR(instance->node)) == 0))
       return record;
   }
   return NULL;

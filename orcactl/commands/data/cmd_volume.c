@@ -307,7 +307,7 @@ int cmd_volume_rename(struct ctl *ctl) {
   AUTO_JSON json_t *body = json_pack("{s:o, s:b}", "to", name, "replace", ctl_flag(ctl, "replace"));
   AUTO_JSON json_t *reply = NULL;
   struct err err;
-  if (warn_of_checkpoints(ctl, "checkpoints may need this volume under its present name", &err) < 0)
+  if (warn_of_checkpoints(ctl, "these checkpoints may need this volume under its current name", &err) < 0)
     return ctl_fail(ctl, &err);
 
   /* `orcactl stop` returns before the containers have exited. */
@@ -341,7 +341,7 @@ int cmd_volume_rm(struct ctl *ctl) {
   snprintf(whole, sizeof whole, "%s%s%.10s", path, copy ? "&copy=" : "", copy ? copy : "");
 
   struct err err;
-  if (!copy && warn_of_checkpoints(ctl, "without this volume, checkpoints may be unable to restore their other volumes too", &err) < 0)
+  if (!copy && warn_of_checkpoints(ctl, "these checkpoints contain this volume, and may become unusable", &err) < 0)
     return ctl_fail(ctl, &err);
 
   int code = ctl_confirm_arguments(ctl, copy ? "Delete this old copy of" : "Delete all data in", "?");

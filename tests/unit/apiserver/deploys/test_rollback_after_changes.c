@@ -1,6 +1,7 @@
 /* Checkpoints across password rotations and volume renames. */
 #include "tests/unit/apiserver/deploys/checkpoint_world.h"
 
+#define CHILD "{'project':'shop','name':'child','inherit':'web','command':['work']}"
 #define RENAMED_APP SERVICE("web", "'deploy':{'checkpoint':true},'volumes':['uploads:/f'],'env':{'URL':'${secrets.URL}'}")
 
 static void roll_back(struct world *w) {
@@ -52,16 +53,19 @@ static void a_later_rotation_returns_to_that_password(void **state) {
 
 static void a_renamed_volume_is_copied_under_its_new_name(void **state) {
   struct world *w = *state;
+  roll_out(w, APP("1") "," CHILD, COMPLETE);
+  end_rollout(w, "child", COMPLETE);
   call(w, "POST", "/api/v1/services/web/stop", 200);
   end_instance(w, "web");
   json_decref(answer_to(w, "POST", "/api/v1/volumes/files/rename?project=shop", "secret-admin", "{\"to\":\"shop/uploads\"}", NULL, NULL, 200));
 
-  roll_out(w, RENAMED_APP, COMPLETE);
+  roll_out(w, RENAMED_APP "," CHILD, COMPLETE);
   assert_null(checkpoint_service_error(service(w, "web")));
   assert_true(names_contain(chosen(w)->volumes, chosen(w)->n_volumes, "uploads"));
   assert_int_equal(chosen(w)->n_uncovered, 0);
 
   expect_in_plan(w, chosen(w)->id, "web stays stopped until you deploy its earlier version");
+  expect_in_plan(w, chosen(w)->id, "child stays stopped");
 }
 
 int main(void) {
