@@ -150,7 +150,16 @@ static void add_disconnected_proxy(struct health_summary *h, const char *node) {
   health_summary_add(h, 66, "the proxy on node %s is not connected", node);
 }
 
-void health_summary_missing_proxies(struct health_summary *h, const struct api_cache *cache, const struct route_table *table, const char *self,
+/* of_leader() reports the leading master. */
+static bool lacks_api_server(const struct api_cache *cache, const Model__Node *node) {
+  const Model__Leader *leader = api_record_at(cache, API_LEADER, KEY_SCHEDULER_LEADER, NULL);
+  if (strcmp(PB_STR(node->role), "master") != 0 || (leader && strcmp(PB_STR(leader->node), node->name) == 0))
+    return false;
+
+  return cache->tables[API_NODE_LINKS].count && !node_links_has_master(cache, node->name);
+}
+
+void health_summary_missing_daemons(struct health_summary *h, const struct api_cache *cache, const struct route_table *table, const char *self,
                                     int64_t started_ms, int64_t now_ms) {
   if (now_ms - started_ms < PROXY_GRACE_MS)
     return;
@@ -162,6 +171,8 @@ void health_summary_missing_proxies(struct health_summary *h, const struct api_c
       continue;
     if (!api_smap_get(&table->proxies, name) && !node_links_proxy_elsewhere(cache, self, name, false))
       add_disconnected_proxy(h, name);
+    if (strcmp(name, self) != 0 && lacks_api_server(cache, node))
+      health_summary_add(h, 63, "the API server on master %s is unavailable: run `systemctl status orca-apiserver` there", name);
   }
 }
 

@@ -34,8 +34,9 @@ void headline_job(struct health_summary *h, const Model__Job *job, const Model__
                   const Model__Instance *instance);
 /* Adds the problems of nodes, the scheduler and proxies. table NULL: proxies are unknown. */
 void health_summary_cluster(struct health_summary *h, const struct api_cache *cache, const struct route_table *table);
-/* Adds ready nodes whose proxy has not connected since this API server, on node `self`, started. The route table has no entry for them. */
-void health_summary_missing_proxies(struct health_summary *h, const struct api_cache *cache, const struct route_table *table, const char *self,
+/* Adds ready nodes whose proxy has not connected since this API server, on node `self`, started. The route table has no entry for them.
+ * Also adds ready masters without an API server. */
+void health_summary_missing_daemons(struct health_summary *h, const struct api_cache *cache, const struct route_table *table, const char *self,
                                     int64_t started_ms, int64_t now_ms);
 /* Adds what is wrong with connected nodes to an array, each with its remedy. */
 void health_summary_remedies(const struct api_cache *cache, struct api_json *json);

@@ -35,6 +35,8 @@ def test_another_master_takes_over(masters, failure, repair):
     leader.sh(f"systemctl {failure} orca-apiserver")
     successor = leader_among(others)
     wait_for(lambda: not leads(leader), 10)
+    if failure == "stop":  # the watchdog restarts a frozen one
+        wait_for(lambda: f"Not healthy: the API server on master {leader.name}" in status(successor)["summary"], 30, every=0.5)
 
     leader.sh(f"systemctl {repair} orca-apiserver")
     wait_for(lambda: status(leader)["well"], 60, every=0.5)
@@ -52,5 +54,6 @@ def test_status_is_not_healthy_until_the_failover(masters):
     wait_for(lambda: expected in status(others[0])["summary"], 30, every=0.5)
 
     others[0].sh("systemctl start orca-scheduler")
+    wait_for(lambda: leads(others[0]), 60, every=0.5)
+    leader.sh("systemctl start orca-apiserver")
     wait_for(lambda: status(others[0])["well"], 60, every=0.5)
-    assert leads(others[0])

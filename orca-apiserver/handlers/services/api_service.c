@@ -45,7 +45,7 @@ static void summary_json(const struct api *api, struct health_summary *h, struct
   const struct route_table *table = api->gateway ? gateway_routes(api->gateway) : NULL;
   health_summary_cluster(h, &api->cache, table);
   if (table)
-    health_summary_missing_proxies(h, &api->cache, table, api->config->name, api->started_ms, api_now_ms(api));
+    health_summary_missing_daemons(h, &api->cache, table, api->config->name, api->started_ms, api_now_ms(api));
 
   health_summary_text(h, text, sizeof text);
   api_json_bool(json, "well", !h->wrong);

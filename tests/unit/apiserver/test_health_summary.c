@@ -135,7 +135,7 @@ static void nodes_and_scheduler(void **state) {
 
 static size_t count_missing_proxies(const struct api_cache *cache, int64_t started_ms, int64_t now_ms) {
   struct health_summary h = {0};
-  health_summary_missing_proxies(&h, cache, &(struct route_table){0}, "m1", started_ms, now_ms);
+  health_summary_missing_daemons(&h, cache, &(struct route_table){0}, "m1", started_ms, now_ms);
   return h.wrong;
 }
 
