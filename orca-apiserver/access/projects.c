@@ -39,15 +39,24 @@ static bool is_expected(const struct api_cache *cache, const char *name) {
   return is_in_settings(api_settings(cache), name) || secrets_has_git_key(cache, name);
 }
 
-bool project_name_is_taken(const struct api_cache *cache, const char *name) {
-  static const enum api_kind kinds[] = {API_SERVICES, API_JOBS, API_SECRETS, API_REMOVED, API_BACKUPS, API_REGISTRIES};
+bool project_is_empty(const struct api_cache *cache, const char *name) {
+  if (api_records_of_project(cache, API_SERVICES, name).count || api_records_of_project(cache, API_JOBS, name).count)
+    return false;
+
   struct api_records volumes = api_records_of_project(cache, API_VOLUMES, name);
+  for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
+    if (volume_exists(volume))
+      return false;
+  return true;
+}
+
+bool project_name_is_taken(const struct api_cache *cache, const char *name) {
+  static const enum api_kind kinds[] = {API_SECRETS, API_REMOVED, API_BACKUPS, API_REGISTRIES};
   for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
     if (api_records_of_project(cache, kinds[i], name).count)
       return true;
-  for (const Model__VolumeRecord *volume; (volume = api_next(&volumes));)
-    if (volume_exists(volume))
-      return true;
+  if (!project_is_empty(cache, name))
+    return true;
   const Model__Project *record = project_get(cache, name, NULL);
   return project_is_sandbox(name) || (record && !record->preview_of) || is_expected(cache, name);
 }
@@ -65,7 +74,7 @@ bool project_gets_global_secret(const struct api_cache *cache, const char *proje
 Model__PreviewDataAccess project_preview_data(const struct api_cache *cache, const char *project) {
   const Model__Project *record = project_get(cache, project, NULL);
   bool is_known = record && record->preview_data <= MODEL__PREVIEW_DATA_ACCESS__PREVIEW_DATA_PUBLIC;
-  return is_known ? record->preview_data : MODEL__PREVIEW_DATA_ACCESS__PREVIEW_DATA_OFF;
+  return is_known && !project_is_empty(cache, project) ? record->preview_data : MODEL__PREVIEW_DATA_ACCESS__PREVIEW_DATA_OFF;
 }
 
 bool project_gets_repository(const struct api_cache *cache, const char *project, const char *repo) {
@@ -126,7 +135,12 @@ static Model__Project *edited(struct project_edit *edit, const char *name) {
   void **slot = api_smap_slot(&edit->records, name);
   if (!*slot) /* a master of an earlier version leaves the record of a preview that it removes */
     *slot = stored && !stored->preview_of ? api_copy_or_new(stored, &model__project__descriptor) : new_record(edit, name);
-  return *slot;
+
+  /* An admin's consent covered the deleted project's data, not that of a new project with its name. */
+  Model__Project *record = *slot;
+  if (record->preview_data && project_is_empty(edit->cache, name))
+    PB_SET(record, preview_data, MODEL__PREVIEW_DATA_ACCESS__PREVIEW_DATA_OFF);
+  return record;
 }
 
 void project_edit_add_spec(struct project_edit *edit, const Model__ServiceSpec *spec) {

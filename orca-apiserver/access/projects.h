@@ -9,6 +9,8 @@
 #include "orca-apiserver/state/records.h"
 
 const Model__Project *project_get(const struct api_cache *cache, const char *name, uint64_t *mod);
+/* Whether it has no services, jobs or volumes. */
+bool project_is_empty(const struct api_cache *cache, const char *name);
 /* Whether a project has the name, has left data under it, or is expected by a token or by cluster.toml. */
 bool project_name_is_taken(const struct api_cache *cache, const char *name);
 
@@ -16,7 +18,7 @@ bool project_name_is_taken(const struct api_cache *cache, const char *name);
 bool project_gets_global_secret(const struct api_cache *cache, const char *project, const char *name);
 /* Whether the cluster's git key may read the repository for its builds. */
 bool project_gets_repository(const struct api_cache *cache, const char *project, const char *repo);
-/* A value of a later release counts as off. */
+/* A value of a later release counts as off, and so does that of an empty project. */
 Model__PreviewDataAccess project_preview_data(const struct api_cache *cache, const char *project);
 
 /* Collects changes of several projects' records for one transaction. */

@@ -61,6 +61,15 @@ static int check_bind_mounts(const Model__ServiceSpec *spec, struct err *err) {
   return preview_check_host_paths(detached, err);
 }
 
+static int refuse_unknown_volume(const Model__ServiceSpec *spec, const char *name, struct err *err) {
+  AUTO_BUF struct buf valid = BUF_INIT(spec->n_volumes * (VOLUME_NAME_MAX + 2) + 1);
+  for (size_t i = 0; i < spec->n_volumes; i++)
+    buf_printf(&valid, "%s%s", i ? ", " : "", spec->volumes[i]->source);
+
+  return err_set(err, ERR_UNPROCESSABLE, "%s has no volume %s (its volumes: %s): correct `empty_volumes` in [service.preview]", spec->name, name,
+                 spec->n_volumes ? buf_str(&valid) : "none");
+}
+
 static int check_rules(const struct planner *p, const Model__ServiceSpec *spec, struct err *err) {
   const Model__Service *service = api_cache_service(p->scope.cache, spec->project, spec->name, NULL);
   if (service && reverted_masking_check(p->scope.cache, service, err) < 0)
@@ -70,8 +79,7 @@ static int check_rules(const struct planner *p, const Model__ServiceSpec *spec, 
 
   for (size_t i = 0; i < rules->n_empty_volumes; i++)
     if (!api_spec_volume(spec, rules->empty_volumes[i]))
-      return err_set(err, ERR_UNPROCESSABLE, "%s has no volume %s: correct `empty_volumes` in [service.preview]", spec->name,
-                     rules->empty_volumes[i]);
+      return refuse_unknown_volume(spec, rules->empty_volumes[i], err);
 
   bool can_run = !spec->job && spec->runtime != MODEL__RUNTIME__RUNTIME_WASM && dependency_scope_get(&p->scope, spec->name);
   if (rules->n_mask && !can_run)

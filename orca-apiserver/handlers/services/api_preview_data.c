@@ -31,7 +31,11 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
 
   if (!project_get(cache, project, NULL) && !api_records_of_project(cache, API_SERVICES, project).count)
     return err_set(err, ERR_NOT_FOUND, "project not found: %s", project);
-  if (access == project_preview_data(cache, project))
+  if (access != ACCESS(OFF) && project_is_empty(cache, project))
+    return err_set(err, ERR_CONFLICT, "project %s has no services or volumes: deploy it first", project);
+
+  const Model__Project *record = project_get(cache, project, NULL);
+  if (access == (record ? record->preview_data : ACCESS(OFF)))
     return 1;
   if (access != ACCESS(OFF) && !masters_have_feature_level(cache, FEATURE_LEVEL_CHECKPOINTS))
     return err_set(err, ERR_UNPROCESSABLE, "a master runs an earlier release, which has no previews with data: finish `orcactl update` first");

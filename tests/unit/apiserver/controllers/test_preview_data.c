@@ -106,7 +106,7 @@ static void unsafe_requests_are_refused(void **state) {
   struct world *w = *state;
   expect_refusal(w, FILES, WISH "}", 422, "no masking command");
   expect_refusal(w, FILES MASK, WISH ", \"branch\": \"refs/pull/7/head\"}", 403, "fork");
-  expect_refusal(w, FILES MASK "empty_volumes = ['typo']\n", WISH "}", 422, "no volume typo");
+  expect_refusal(w, FILES MASK "empty_volumes = ['typo']\n", WISH "}", 422, "no volume typo (its volumes: data)");
   expect_refusal(w, FILES MASK "empty_volumes = ['data']\n", WISH "}", 422, "reach no backed-up volume");
   expect_refusal(w, FILES "mounts = ['/srv/uploads:/uploads']\n" MASK, WISH "}", 422, "would read unmasked");
   expect_refusal(w, FILES "backup = { pre_hook = ['dump'] }\n" MASK, WISH "}", 422, "unmasked dump");
@@ -119,6 +119,35 @@ static void unsafe_requests_are_refused(void **state) {
   set_access(w, "secret-root", "off", 200);
   set_access(w, "secret-dev", "team", 403);
   expect_refusal(w, FILES MASK, WISH "}", 403, "an admin can enable");
+}
+
+static void expect_access(struct world *w, const char *access) {
+  AUTO_JSON json_t *answer = answer_to(w, "GET", "/api/v1/projects/shop/preview-data", "secret-root", NULL, NULL, NULL, 200);
+  assert_string_equal(json_text(answer, "access"), access);
+}
+
+static void delete_record(struct world *w, const char *key) {
+  struct storec_txn *txn = storec_txn_new();
+  storec_delete(txn, key);
+  commit(w, txn);
+}
+
+static void consent_ends_with_the_last_service_and_volume(void **state) {
+  struct world *w = *state;
+  deploy(w, FILES);
+  set_access(w, "secret-root", "public", 200);
+  delete_record(w, KEY_SERVICES "shop/db");
+  expect_access(w, "public");
+
+  struct api_records volumes = api_records_of_project(&w->api.cache, API_VOLUMES, "shop");
+  assert_non_null(api_next(&volumes));
+  delete_record(w, volumes.key);
+  expect_access(w, "off");
+  set_access(w, "secret-root", "team", 409);
+
+  const char *body = "{\"services\":[{\"name\":\"new\",\"project\":\"shop\",\"image\":\"app:1\"}]}";
+  json_decref(answer_to(w, "POST", "/api/v1/deploy", "secret-dev", body, NULL, NULL, 200));
+  expect_access(w, "off");
 }
 
 static void a_hook_may_dump_to_an_empty_volume(void **state) {
@@ -399,6 +428,7 @@ static void a_failed_release_command_refers_to_its_log(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test_setup_teardown(consent_ends_with_the_last_service_and_volume, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_hook_may_dump_to_an_empty_volume, setup, world_teardown),
       cmocka_unit_test_setup_teardown(read_only_bind_mounts_are_refused_too, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_backup_from_before_a_deploy_is_refused, setup, world_teardown),
