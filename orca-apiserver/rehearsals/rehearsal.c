@@ -5,9 +5,12 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/json.h"
+#include "common/spec/edits/spec_fields.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/access/secrets.h"
+#include "orca-apiserver/rehearsals/lost_connections.h"
 #include "orca-apiserver/sandboxes/sandbox.h"
 #include "orca-apiserver/state/json_out.h"
 #include "orca-apiserver/state/route_claims.h"
@@ -232,6 +235,62 @@ static void note_omissions(Model__Operation *operation, const struct dependency_
   }
 }
 
+static void note_separate_networks(Model__Operation *operation, const struct api_cache *cache, const struct sandbox_plan *plan) {
+  for (size_t i = 0; i < plan->count; i++) {
+    for (size_t k = i + 1; k < plan->count; k++) {
+      const Model__ServiceSpec *a = plan->entries[i].revision->spec, *b = plan->entries[k].revision->spec;
+      if (!(plan->entries[i].changed || plan->entries[k].changed) || services_are_connected(cache, a, b))
+        continue;
+
+      rehearsal_add_note(operation, "%s/%s and %s share a network only in the sandbox: networks are not rehearsed", a->project, a->name, b->name);
+      return;
+    }
+  }
+}
+
+static json_t *fields_of(const Model__ServiceSpec *spec) {
+  AUTO_JSON json_t *json = allocated(spec_service_to_json(spec));
+  return spec_fields(json);
+}
+
+static json_t *fields_in_sandbox(const Model__ServiceSpec *spec) {
+  char limitation[SANDBOX_LIMITATION_MAX];
+  AUTO_PB Model__ServiceSpec *copy = sandbox_spec(spec, spec->project, NULL, limitation);
+  sandbox_spec_add_deploy_steps(copy, spec, true);
+  return fields_of(copy);
+}
+
+/* These take effect through the image or the start order, or do not affect the running service. */
+static bool needs_no_copy(const char *field) {
+  static const char *const prefixes[] = {SPEC_FIELD_BUILT_IMAGE, "build", "inherit", "depends_on", "starts_after", "deploy", "preview", "update"};
+  for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+    if (strncmp(field, prefixes[i], strlen(prefixes[i])) == 0)
+      return true;
+  return false;
+}
+
+void rehearsal_note_omitted_settings(Model__Operation *operation, const Model__ServiceSpec *before, const Model__ServiceSpec *after) {
+  AUTO_JSON json_t *old_fields = fields_of(before);
+  AUTO_JSON json_t *new_fields = fields_of(after);
+  AUTO_JSON json_t *changed = spec_fields_changed(old_fields, new_fields);
+  AUTO_JSON json_t *old_copy = fields_in_sandbox(before);
+  AUTO_JSON json_t *new_copy = fields_in_sandbox(after);
+  AUTO_FREE char *list = NULL;
+
+  json_each(item, changed) {
+    const char *field = json_as_text(item);
+    const json_t *old_value = json_object_get(old_copy, field), *new_value = json_object_get(new_copy, field);
+    if (needs_no_copy(field) || ((old_value || new_value) && !json_equal(old_value, new_value)))
+      continue;
+
+    AUTO_FREE char *earlier = list;
+    list = earlier ? xasprintf("%s, %s", earlier, field) : xstrdup(field);
+  }
+
+  if (list)
+    rehearsal_add_note(operation, "these changes to %s/%s are not rehearsed: %s", after->project, after->name, list);
+}
+
 /* Production keeps its values until the deploy. */
 static int put_secrets(struct record_writer *writer, const struct dependency_scope *scope, const char *sandbox, struct storec_txn *txn,
                        struct err *err) {
@@ -276,6 +335,7 @@ int rehearsal_add_change(struct record_writer *writer, Model__Operation *operati
   operation_add_step(operation, REHEARSAL_STEP_COPY, change->scope.project);
   for (size_t i = 0; i < plan.count; i++)
     add_service(operation, &plan.entries[i]);
+  note_separate_networks(operation, change->scope.cache, &plan);
   note_omissions(operation, &change->scope);
 
   char fingerprint[REHEARSAL_FINGERPRINT_MAX];

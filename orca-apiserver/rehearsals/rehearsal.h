@@ -28,8 +28,9 @@
 
 struct rehearsed_change {        /* of one project */
   struct dependency_scope scope; /* the project after the change */
-  const char **names;            /* the services and jobs that the change starts; the texts are borrowed */
+  const char **names;            /* the services and jobs that the change starts or may disconnect; the texts are borrowed */
   size_t count, size;
+  char obstacle[256]; /* why a sandbox cannot test it, with a remedy. If this is set, `names` may include removed services */
 };
 
 void rehearsed_change_add(struct rehearsed_change *change, const char *name);
@@ -42,6 +43,8 @@ Model__Operation *rehearsal_new(const struct api_cache *cache, const char *by, b
 int rehearsal_add_change(struct record_writer *writer, Model__Operation *operation, const struct rehearsed_change *change, struct storec_txn *txn,
                          struct err *err);
 void rehearsal_add_note(Model__Operation *operation, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Adds a note with the changed settings that make no difference in a sandbox. */
+void rehearsal_note_omitted_settings(Model__Operation *operation, const Model__ServiceSpec *before, const Model__ServiceSpec *after);
 /* Records a result other than a pass. */
 void rehearsal_reject(Model__Operation *operation, Model__RehearsalResult result, const char *reason);
 

@@ -4,6 +4,7 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/access/operation_access.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
+#include "orca-apiserver/rehearsals/lost_connections.h"
 #include "orca-apiserver/rehearsals/rehearsal.h"
 #include "orca-apiserver/state/checkpoints/manual_rollbacks.h"
 #include "orca-apiserver/state/feature_levels.h"
@@ -87,6 +88,8 @@ static struct project_change change_of(const struct deploy_request *d, const str
     if (starts_containers(d, item) || (revision && !item->is_job && deploy_secrets_concern(d->decrypted, revision->spec)))
       rehearsed_change_add(&c.change, item->name);
   }
+
+  lost_connections_add(&c.change);
   return c;
 }
 
@@ -110,6 +113,8 @@ static struct api_smap projects_of(const struct api_plan *plan) {
 static int add_project(const struct deploy_request *d, Model__Operation *operation, const struct rehearsed_change *change, struct storec_txn *txn,
                        struct err *err) {
   operation_add_project(operation, change->scope.project);
+  if (*change->obstacle)
+    return err_set(err, ERR_UNPROCESSABLE, "%s, or deploy without a rehearsal", change->obstacle);
 
   for (size_t i = 0; !is_push(d) && i < change->count; i++)
     if (is_built_later(change->scope.cache, dependency_scope_get(&change->scope, change->names[i])->spec))
@@ -119,11 +124,16 @@ static int add_project(const struct deploy_request *d, Model__Operation *operati
   return rehearsal_add_change(&d->request->api->writer, operation, change, txn, err);
 }
 
-static void note_idle_changes(const struct api_plan *plan, Model__Operation *operation) {
+static void note_idle_changes(const struct api_cache *cache, const struct api_plan *plan, Model__Operation *operation) {
   for (const struct api_plan_item *item = plan->items; item < plan->items + plan->count; item++) {
     bool is_rehearsed = rehearsal_find_service(operation->rehearsal, item->project, item->name) != NULL;
     if (item->revision && !item->keeps_images_of && !is_rehearsed && names_contain(operation->projects, operation->n_projects, item->project))
       rehearsal_add_note(operation, "%s/%s is not rehearsed, because the deploy does not start it", item->project, item->name);
+
+    const Model__ServiceSpec *deployed = api_deployed_spec(cache, item->project, item->name);
+    const Model__Revision *target = target_of(cache, item);
+    if (deployed && target && target->spec && names_contain(operation->projects, operation->n_projects, item->project))
+      rehearsal_note_omitted_settings(operation, deployed, target->spec);
   }
 }
 
@@ -156,7 +166,7 @@ int deploy_rehearsal_put(struct deploy_request *d, const struct api_plan *plan, 
     return -1;
 
   if (!operation->rehearsal->has_result)
-    note_idle_changes(plan, operation);
+    note_idle_changes(&r->api->cache, plan, operation);
   operation->subject = operation->n_projects == 1 ? xstrdup(operation->projects[0]) : xasprintf("%zu projects", operation->n_projects);
   operation_set_caller(operation, &r->who);
   api_set_text(&d->operation, operation->id);
@@ -176,6 +186,9 @@ static const Model__Operation *requested_rehearsal(const struct api_request *r) 
 }
 
 static int check_covered(const Model__Operation *operation, const struct rehearsed_change *change, struct err *err) {
+  if (*change->obstacle)
+    return err_set(err, ERR_CONFLICT, "project %s: %s, or deploy without a rehearsal", change->scope.project, change->obstacle);
+
   for (size_t i = 0; i < change->count; i++) {
     const Model__RehearsedService *service = operation ? rehearsal_find_service(operation->rehearsal, change->scope.project, change->names[i]) : NULL;
     if (!service || !service->changed)

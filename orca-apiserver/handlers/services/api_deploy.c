@@ -15,6 +15,7 @@
 #include "orca-apiserver/deploy/deployed_secrets.h"
 #include "orca-apiserver/deploy/edits/deploy_edits.h"
 #include "orca-apiserver/deploy/plan_steps.h"
+#include "orca-apiserver/deploy/request/deploy_rehearsal.h"
 #include "orca-apiserver/deploy/request/deploy_request.h"
 #include "orca-apiserver/deploy/request/deploy_transaction.h"
 #include "orca-apiserver/deploy/runtime/compose_deploy.h"
@@ -81,7 +82,7 @@ static bool may_touch(struct api_request *r, const struct spec_set *set) {
 static bool try_plan(struct api_request *r, struct deploy_request *d, bool diffs, struct api_plan *plan) {
   struct spec_faults faults = {0};
   struct err err;
-  bool accepted = deploy_request_plan(r, d, diffs, plan, &faults, &err) == 0;
+  bool accepted = deploy_request_plan(r, d, diffs, plan, &faults, &err) == 0 && deploy_rehearsal_check(d, plan, &err) == 0;
   if (!accepted && faults.count)
     api_fail_faults(r, ERR_UNPROCESSABLE, &faults);
   else if (!accepted)

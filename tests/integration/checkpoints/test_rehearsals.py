@@ -497,3 +497,22 @@ def test_the_migration_of_a_stopped_service_is_rehearsed(cluster, tmp_path):
 
         c.ctl("start", "shop/app")
         wait_for(lambda: c.ctl("exec", "shop/app", "--", "cat", "/data/words", check=False).stdout == "row\nmigrated\n", 60, every=0.5)
+
+
+@pytest.mark.long
+def test_a_deploy_that_disconnects_a_client_does_not_pass(cluster):
+    c = cluster
+    store = f'[[service]]\nname = "store"\nimage = "{IMAGE}"\nport = 80\nstop_signal = "SIGKILL"\ncommand = ["httpd", "-f", "-h", "/etc"]\n'
+    client = app(deploy='smoke_test = ["sh", "-c", "wget -qO- $(cat /data/words)"]')
+    c.deploy("shop", client + store + store.replace("store", "unused"))
+    write(c, "http://store/hosts", name="app")
+
+    assert "would no longer share a network" in plan(c, client + store + 'network = "back"')["error"]
+
+    with_volume = store + 'volumes = ["files:/files"]\n'
+    c.deploy("shop", client + with_volume)
+    assert "the smoke test passed" in c.deploy("shop", client + with_volume, "--rehearse", "--prune", "--yes").stdout
+
+    failed = c.deploy("shop", client, "--rehearse", "--prune", "--yes", check=False, timeout=200)
+    assert failed.returncode == 1 and "the smoke test of app" in failed.stderr, failed
+    assert container(c, "store")["State"]["Running"]

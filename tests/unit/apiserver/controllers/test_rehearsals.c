@@ -145,6 +145,90 @@ static void a_mistyped_volume_cannot_pass(void **state) {
   assert_non_null(strstr(PB_STR(operation_newest(&w->api.cache, OPERATION_REHEARSAL)->error), "without its data in volume data"));
 }
 
+#define APP(name, more) "{'name':'" name "','project':'lab','image':'app:1'" more "}"
+#define WITH(name, more) "," APP(name, more)
+#define USES(host) ",'env':{'URL':'http://" host "/x'}"
+#define BACK ",'network':'back'"
+
+static int post_services(struct world *w, const char *path, const char *services, const char *rehearsal) {
+  AUTO_FREE char *body = xasprintf("{'services':[%s]}", services);
+  for (char *quote; (quote = strchr(body, '\''));)
+    *quote = '"';
+
+  return post(w, path, body, rehearsal);
+}
+
+/* Expects a part of the error, or of "starts SERVICES; NOTES." */
+static void expect_change(const char *before, const char *after, const char *expected) {
+  void *state;
+  setup(&state);
+  struct world *w = state;
+  put_services(w, "bank", SERVICE("ledger") "internal = true\n");
+  assert_int_equal(post_services(w, "/api/v1/deploy", before, NULL), 200);
+
+  int status = post_services(w, "/api/v1/rehearsals?prune=true", after, NULL);
+  const Model__Operation *operation = operation_newest(&w->api.cache, OPERATION_REHEARSAL);
+  assert_int_equal(status, operation ? 202 : 200);
+
+  AUTO_BUF struct buf result = BUF_INIT(4000);
+  buf_add_str(&result, operation ? PB_STR(operation->error) : "nothing");
+  for (size_t i = 0; operation && i < operation->rehearsal->n_services; i++)
+    buf_printf(&result, "%s%s", i ? " " : "starts ", operation->rehearsal->services[i]->name);
+  for (size_t i = 0; operation && i < operation->rehearsal->n_notes; i++)
+    buf_printf(&result, "; %s", operation->rehearsal->notes[i]);
+  buf_add_str(&result, ".");
+  if (!strstr(buf_str(&result), expected))
+    fail_msg("%s: expected '%s', got '%s'", after, expected, buf_str(&result));
+
+  assert_int_equal(post_services(w, "/api/v1/deploy?prune=true", after, "none"), status == 202 ? 409 : 200);
+  world_teardown(&state);
+}
+
+static void separating_services_cannot_pass(void **state) {
+  const char *flat = APP("web", "") WITH("store", ""), *apart = APP("web", USES("store")) WITH("store", BACK);
+  (void)state;
+
+  expect_change(flat, APP("web", "") WITH("store", BACK), "store and web would no longer share a network");
+  expect_change(flat, APP("web", BACK) WITH("store", ""), "web and store would no longer share a network");
+  expect_change(flat, APP("web", ",'internal':true") WITH("store", BACK ",'internal':true"), "would no longer share a network");
+  expect_change(APP("web", ""), apart, "web refers to store, but they share no network");
+  expect_change(APP("web", "") WITH("store", BACK), apart, "web refers to store, but they share no network");
+  expect_change(APP("web", ",'internal':true"), APP("web", ""), "other projects would lose access to web");
+
+  expect_change(flat, APP("web", ",'networks':['default','back']") WITH("store", BACK), "starts ");
+  expect_change(apart, APP("web", USES("store") ",'command':['new']") WITH("store", BACK),
+                "starts store web; lab/store and web share a network only");
+}
+
+static void removing_a_hostname_concerns_its_clients(void **state) {
+  (void)state;
+  expect_change(APP("web", USES("store")) WITH("store", ""), APP("web", USES("store")), "web still refers to the hostname store");
+  expect_change(APP("web", USES("s3.lab")) WITH("store", ",'aliases':['s3']"), APP("web", USES("s3.lab")) WITH("store", ""),
+                "web still refers to the hostname s3");
+  expect_change(APP("web", "") WITH("store", ",'internal':true"), APP("web", ""), "other projects would lose access to store");
+  expect_change(APP("web", ",'deploy':{'smoke_test':['check']}") WITH("store", ""), APP("web", ",'deploy':{'smoke_test':['check']}"), "starts web.");
+
+  expect_change(APP("web", USES("store")) WITH("store", ""), APP("web", USES("store")) WITH("new", ",'aliases':['store']"), "starts new.");
+  expect_change(APP("web", USES("store")) WITH("store", ""), APP("web", ""), "starts web.");
+  expect_change(APP("web", "") WITH("store", ""), APP("web", ""), "nothing");
+}
+
+static void changes_that_the_sandbox_omits_are_reported(void **state) {
+  (void)state;
+  expect_change(APP("web", ""), APP("web", ",'command':['new'],'egress':{'allow':[]}"), "are not rehearsed: egress");
+  expect_change(APP("web", ",'replicas':2"), APP("web", ",'command':['new'],'replicas':3"), "are not rehearsed: replicas.");
+  expect_change(APP("web", ",'replicas':2"), APP("web", ",'command':['new'],'replicas':2,'release':{'command':['migrate']}"), "starts web.");
+}
+
+static void a_dry_run_checks_the_rehearsal(void **state) {
+  struct world *w = *state;
+  assert_int_equal(post_services(w, "/api/v1/rehearsals", APP("web", ""), NULL), 202);
+  AUTO_PB Model__Operation *passed = end_newest(w, REHEARSAL(PASSED));
+
+  assert_int_equal(post_services(w, "/api/v1/deploy?dry_run=true", APP("web", ""), passed->id), 200);
+  assert_int_equal(post_services(w, "/api/v1/deploy?dry_run=true", APP("other", ""), passed->id), 409);
+}
+
 static bool starts_for(struct world *w, const char *name) {
   struct storec_txn *txn = storec_txn_new();
   bool started = image_rehearsal_start(&w->api.writer, &w->api.keyring,
@@ -359,6 +443,10 @@ static void a_rollback_is_reported_until_a_push_includes_the_service(void **stat
 
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test(separating_services_cannot_pass),
+      cmocka_unit_test(removing_a_hostname_concerns_its_clients),
+      cmocka_unit_test(changes_that_the_sandbox_omits_are_reported),
+      cmocka_unit_test_setup_teardown(a_dry_run_checks_the_rehearsal, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_data_rollback_outdates_rehearsals_without_changing_a_revision, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_rollback_is_reported_until_a_push_includes_the_service, setup, world_teardown),
       cmocka_unit_test_setup_teardown(sandboxes_start_in_order, setup, world_teardown),
