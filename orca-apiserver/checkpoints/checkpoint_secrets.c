@@ -234,9 +234,10 @@ static int restore_secret(const struct secret_edit *edit, const Model__Checkpoin
 
   const Model__Secret *password = password_set_before(edit, checkpoint, secret, former, &value);
   if (password) {
-    AUTO_FREE char *note = xasprintf("secret %s has the value that was set just before the checkpoint: if the database got that password later or "
-                                     "never, run `orcactl secrets set` with the earlier value after the rollback, and restart its users",
-                                     secret->name);
+    AUTO_FREE char *note =
+        xasprintf("secret %s has the password that was set just before the checkpoint: if the database got it later or "
+                  "never, run `orcactl secrets set` with the earlier value after the rollback, and restart the database and its clients",
+                  secret->name);
     api_smap_slot(notes, note);
     return password == secret ? 0 : secret_history_restore(edit, secret, password, NULL, err);
   }

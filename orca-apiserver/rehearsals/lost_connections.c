@@ -29,18 +29,23 @@ static bool stays_stopped(const struct comparison *c, const char *name) {
 
 struct reference {
   const char *server;
-  bool found;
+  bool is_possible; /* a setting has the name as a word, such as CACHE_DRIVER=redis */
+  bool is_certain;
 };
 
 static void match_reference(void *arg, const struct dependency *dependency) {
   struct reference *reference = arg;
-  reference->found |= dependency->revision && dependency->kind != DEPENDENCY_DECLARED && strcmp(dependency->revision->name, reference->server) == 0;
+  if (!dependency->revision || dependency->kind == DEPENDENCY_DECLARED || strcmp(dependency->revision->name, reference->server) != 0)
+    return;
+
+  reference->is_possible = true;
+  reference->is_certain |= !dependency->is_guess;
 }
 
-static bool refers_to(const struct dependency_scope *scope, const Model__ServiceSpec *client, const char *server) {
+static struct reference find_reference(const struct dependency_scope *scope, const Model__ServiceSpec *client, const char *server) {
   struct reference reference = {.server = server};
   service_dependencies(scope, client, match_reference, &reference);
-  return reference.found;
+  return reference;
 }
 
 /* ---- networks ---- */
@@ -80,7 +85,8 @@ static void check_neighbors(const struct comparison *c, const Model__ServiceSpec
   }
 }
 
-/* moved is NULL if the service is removed. The caller may have no access to the other projects, so their settings are not read. */
+/* moved is NULL if the service or one of its hostnames is removed. The caller may have no access to the other projects, so their settings are not
+ * read. */
 static void check_other_projects(const struct comparison *c, const Model__ServiceSpec *old, const Model__ServiceSpec *moved) {
   const struct api_cache *cache = c->after->cache;
   struct api_records all = api_records(cache, API_SERVICES);
@@ -89,7 +95,7 @@ static void check_other_projects(const struct comparison *c, const Model__Servic
 
   for (const Model__Service *service; (service = api_next(&all));) {
     const Model__ServiceSpec *other = api_service_spec(cache, service);
-    if (!other || strcmp(service->project, old->project) == 0)
+    if (!other || (service->stopped && !service->paused) || strcmp(service->project, old->project) == 0)
       continue;
 
     enum network_bond remaining = moved ? bond_between(cache, moved, other) : NETWORKS_APART;
@@ -98,7 +104,7 @@ static void check_other_projects(const struct comparison *c, const Model__Servic
 
     rehearsed_change_add(c->change, old->name);
     snprintf(c->change->obstacle, sizeof c->change->obstacle,
-             "other projects would lose access to %.63s, which a sandbox cannot test: keep it on their network", old->name);
+             "other projects would lose access to %.63s, which a sandbox cannot test: keep its networks and hostnames", old->name);
     return;
   }
 }
@@ -114,7 +120,7 @@ static void check_reference(void *arg, const struct dependency *dependency) {
 
   /* Production works despite an existing reference, such as an unused variable from a shared env_file. */
   const Model__ServiceSpec *old_client = spec_named(c->before, c->client->name);
-  if (old_client && refers_to(c->before, old_client, server->name))
+  if (old_client && find_reference(c->before, old_client, server->name).is_certain)
     return;
 
   rehearsed_change_add(c->change, c->client->name);
@@ -146,7 +152,7 @@ static bool has_hostname(const struct dependency_scope *scope, const char *host)
 }
 
 /* Searches a scope whose only service has only that hostname. */
-static bool refers_to_hostname(const struct comparison *c, const Model__ServiceSpec *client, const Model__ServiceSpec *owner, char *host) {
+static struct reference find_hostname(const struct comparison *c, const Model__ServiceSpec *client, const Model__ServiceSpec *owner, char *host) {
   Model__ServiceSpec spec = *owner; /* shares its parts */
   spec.name = host;
   spec.n_aliases = spec.n_roles = 0;
@@ -160,7 +166,7 @@ static bool refers_to_hostname(const struct comparison *c, const Model__ServiceS
   AUTO(dependency_scope_fini) struct dependency_scope scope = *c->after;
   scope.revisions = (struct api_smap){0};
   dependency_scope_set(&scope, host, &revision);
-  return refers_to(&scope, client, host);
+  return find_reference(&scope, client, host);
 }
 
 /* If no setting has the hostname, an image may, and a smoke test can reveal that. */
@@ -170,9 +176,11 @@ static void add_clients(const struct comparison *c, const Model__ServiceSpec *ow
     if (stays_stopped(c, client->name))
       continue;
 
-    if (client->deploy && client->deploy->n_smoke_test && *PB_STR(client->image))
+    const struct reference reference = find_hostname(c, client, owner, host);
+    bool has_smoke_test = client->deploy && client->deploy->n_smoke_test;
+    if ((has_smoke_test || (reference.is_possible && !client->job)) && *PB_STR(client->image))
       rehearsed_change_add(c->change, client->name);
-    if (!refers_to_hostname(c, client, owner, host))
+    if (!reference.is_certain)
       continue;
 
     rehearsed_change_add(c->change, client->name);
@@ -194,9 +202,14 @@ static void compare_service(const struct comparison *c, const Model__ServiceSpec
   if (moves)
     check_neighbors(c, old, planned);
 
-  for (size_t i = 0; hostname_at(old, i); i++)
-    if (!has_hostname(c->after, hostname_at(old, i)))
-      add_clients(c, old, hostname_at(old, i));
+  for (size_t i = 0; hostname_at(old, i); i++) {
+    if (has_hostname(c->after, hostname_at(old, i)))
+      continue;
+
+    if (planned)
+      check_other_projects(c, old, NULL);
+    add_clients(c, old, hostname_at(old, i));
+  }
 }
 
 void lost_connections_add(struct rehearsed_change *change) {

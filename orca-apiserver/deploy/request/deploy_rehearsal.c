@@ -114,7 +114,7 @@ static int add_project(const struct deploy_request *d, Model__Operation *operati
                        struct err *err) {
   operation_add_project(operation, change->scope.project);
   if (*change->obstacle)
-    return err_set(err, ERR_UNPROCESSABLE, "%s, or deploy without a rehearsal", change->obstacle);
+    return err_set(err, ERR_UNPROCESSABLE, "%s, or run `orcactl deploy` without --rehearse", change->obstacle);
 
   for (size_t i = 0; !is_push(d) && i < change->count; i++)
     if (is_built_later(change->scope.cache, dependency_scope_get(&change->scope, change->names[i])->spec))
@@ -187,7 +187,7 @@ static const Model__Operation *requested_rehearsal(const struct api_request *r) 
 
 static int check_covered(const Model__Operation *operation, const struct rehearsed_change *change, struct err *err) {
   if (*change->obstacle)
-    return err_set(err, ERR_CONFLICT, "project %s: %s, or deploy without a rehearsal", change->scope.project, change->obstacle);
+    return err_set(err, ERR_CONFLICT, "project %s: %s, or run `orcactl deploy` without --rehearse", change->scope.project, change->obstacle);
 
   for (size_t i = 0; i < change->count; i++) {
     const Model__RehearsedService *service = operation ? rehearsal_find_service(operation->rehearsal, change->scope.project, change->names[i]) : NULL;

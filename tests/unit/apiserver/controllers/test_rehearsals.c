@@ -211,6 +211,10 @@ static void removing_a_hostname_concerns_its_clients(void **state) {
   expect_change(APP("web", USES("store")) WITH("store", ""), APP("web", USES("store")) WITH("new", ",'aliases':['store']"), "starts new.");
   expect_change(APP("web", USES("store")) WITH("store", ""), APP("web", ""), "starts web.");
   expect_change(APP("web", "") WITH("store", ""), APP("web", ""), "nothing");
+
+  expect_change(APP("web", ",'internal':true,'aliases':['www']"), APP("web", ",'internal':true"), "other projects would lose access to web");
+  expect_change(APP("web", ",'env':{'DRIVER':'redis'}") WITH("redis", ",'volumes':['keys:/data']"), APP("web", ",'env':{'DRIVER':'redis'}"),
+                "starts web.");
 }
 
 static void changes_that_the_sandbox_omits_are_reported(void **state) {

@@ -36,7 +36,7 @@ static void deploy_with_rotation(struct world *w) {
 static void a_password_rotated_with_the_deploy_stays(void **state) {
   struct world *w = *state;
   deploy_with_rotation(w);
-  expect_in_plan(w, chosen(w)->id, "secret DB has the value that was set just before");
+  expect_in_plan(w, chosen(w)->id, "secret DB has the password that was set just before");
 
   roll_back(w);
   assert_true(secret_is(w, "DB", "second") && secret_is(w, "URL", "postgres://app:second@db/app"));
