@@ -243,8 +243,11 @@ static int restore_secret(const struct secret_edit *edit, const Model__Checkpoin
   }
 
   const char *reason = why_it_stays(edit, checkpoint, secret, former, &value);
+  const char *advice = is_database_password(edit->writer->cache, checkpoint, secret->name)
+                           ? ": if .env or secrets.enc.toml has a newer password, change it in the database again before the next deploy"
+                           : "";
   AUTO_FREE char *note = reason ? xasprintf("secret %s keeps its new value: %s", secret->name, reason)
-                                : xasprintf("secret %s returns to its value at the checkpoint", secret->name);
+                                : xasprintf("secret %s returns to its value at the checkpoint%s", secret->name, advice);
   api_smap_slot(notes, note);
   return reason ? 0 : secret_history_restore(edit, secret, former, NULL, err);
 }
