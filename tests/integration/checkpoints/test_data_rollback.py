@@ -1,6 +1,7 @@
 """A deploy drops a column and rewrites uploaded files, and `orcactl rollback --with-data` restores both."""
 import concurrent.futures
 import json
+import os
 import pathlib
 import re
 
@@ -36,7 +37,8 @@ class Shop:
     def __init__(self, cluster, engine, form="toml"):
         self.cluster, self.engine, self.form = cluster, engine, form
         self.database = Database(cluster, engine, "db")
-        self.image = f"orca-test/checkpoint-app:{list(CLIENTS).index(engine)}"
+        # Each test rebuilds the SQLite image, and a new image under another test's tag would change its deploys.
+        self.image = f"orca-test/checkpoint-app:{list(CLIENTS).index(engine)}{os.environ.get('PYTEST_XDIST_WORKER', '')}"
         docker("tag", self.database.image, self.image)
         self.witness = cluster.dir / "witness"
         self.witness.mkdir()
