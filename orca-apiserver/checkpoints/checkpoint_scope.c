@@ -123,12 +123,25 @@ static void append_once(char ***list, size_t *count, const char *text) {
   (*list)[(*count)++] = xstrdup(text);
 }
 
+/* For example, one that was renamed from another project. */
+static bool mounts_older_volume(const struct workloads *all, const struct workload *workload) {
+  int64_t created_ms = workload->job ? workload->job->created_ms : workload->service->created_ms;
+  struct api_records volumes = volumes_of_project(all->cache, all->project);
+
+  for (const Model__VolumeRecord *record; (record = api_next(&volumes));)
+    if (record->state == MODEL__VOLUME_STATE__VOLUME_READY && record->created_ms < created_ms &&
+        spec_uses_volume(workload->wanted->spec, record->name))
+      return true;
+  return false;
+}
+
 /* A renamed service takes over the data of one that the same deploy has removed. */
-static bool uses_existing_data(const struct workloads *all, const Model__ServiceSpec *spec) {
+static bool uses_existing_data(const struct workloads *all, const struct workload *workload) {
+  const Model__ServiceSpec *spec = workload->wanted->spec;
   for (size_t i = 0; i < all->count; i++)
     if (all->list[i].running && specs_share_volume(spec, all->list[i].running->spec))
       return true;
-  return !postgres_runs_patroni(spec) && deleted_volume_user(all->cache, spec);
+  return !postgres_runs_patroni(spec) && (deleted_volume_user(all->cache, spec) || mounts_older_volume(all, workload));
 }
 
 /* Managed PostgreSQL has no primary to copy before it has run. An undeleted database must start anyway, and is listed as not covered. */
@@ -169,7 +182,7 @@ static int add_data(const struct workloads *all, const struct workload *root, Mo
       continue;
     if (!needed->running && check_not_renamed(all->cache, needed->wanted->spec, err) < 0)
       return -1;
-    if (!needed->running && !uses_existing_data(all, needed->wanted->spec))
+    if (!needed->running && !uses_existing_data(all, needed))
       continue;
     if (needed->running && volume_snapshot_add_sources(all->cache, needed->running->spec, sources, err) < 0)
       return -1;

@@ -253,6 +253,39 @@ static int check_can_stop(const struct workloads *all, const struct workload *wo
   return 0;
 }
 
+static bool is_drained(const struct api_cache *cache, const char *name) {
+  const Model__Node *node = api_cache_node(cache, name, NULL);
+  return node && node->drain;
+}
+
+/* Returns a drained node that has the service's data, or an instance that has found no other node. Else NULL. */
+static const char *drained_node_of(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  struct api_records volumes = volumes_of_project(cache, spec->project);
+  for (const Model__VolumeRecord *record; (record = api_next(&volumes));) {
+    bool is_per_node = record->slot && !record->member;
+    if (!is_per_node && spec_uses_volume(spec, record->name) && is_drained(cache, volume_home(record)))
+      return volume_home(record);
+  }
+
+  struct api_records instances = api_records_of(cache, API_INSTANCES, spec->project, spec->name);
+  for (const Model__Instance *instance; (instance = api_next(&instances));)
+    if (instance->desired == MODEL__DESIRED__DESIRED_RUN && is_drained(cache, PB_STR(instance->node)))
+      return instance->node;
+  return NULL;
+}
+
+/* A drained node keeps the instances that cannot leave it, but starts none. */
+static int check_can_start(const struct workloads *all, const struct rollback_item *item, struct err *err) {
+  if (!item->starts || !item->workload->service)
+    return 0;
+
+  const char *node = drained_node_of(all->cache, api_spec(all->cache, all->project, item->workload->name, item->revision));
+  if (node)
+    return err_set(err, ERR_CONFLICT, "%s/%s could not start again, because node %s is drained: run `orcactl node undrain %s` first", all->project,
+                   item->workload->name, node, node);
+  return 0;
+}
+
 const Model__ServiceSpec *rollback_plan_restored_holder(const struct rollback_plan *plan, const struct rollback_item *item) {
   const Model__Service *service = item->workload->service;
   if (!service || !item->starts || !workload_holds(item->workload, plan->checkpoint))
@@ -384,7 +417,7 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
 
   for (const struct rollback_item *item = plan->items; item < plan->items + plan->count; item++) {
     struct err cause;
-    if (check_can_stop(&plan->all, item->workload, err) < 0)
+    if (check_can_stop(&plan->all, item->workload, err) < 0 || check_can_start(&plan->all, item, err) < 0)
       return -1;
     if (workload_holds(item->workload, plan->checkpoint) && check_clients_elsewhere(plan, item->workload, &caller, err) < 0)
       return -1;

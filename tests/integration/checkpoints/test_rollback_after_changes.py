@@ -65,3 +65,12 @@ def test_down_keeps_the_writes_that_were_rolled_back(cluster):
     cluster.ctl("volume", "revert", "shop/uploads")
     deploy_edited(shop)
     assert shop.run(STATE) == NEW
+
+
+def test_a_renamed_project_takes_a_checkpoint_in_its_first_deploy(cluster):
+    shop = deployed_shop(cluster, "sqlite")
+    cluster.ctl("down", "-p", "shop", "--yes")
+    cluster.ctl("volume", "rename", "shop/uploads", "store/uploads")
+
+    deploy_edited(shop, ('{"services"', '{"name": "store", "services"'))
+    assert [(found["project"], found["volumes"]) for found in shop.checkpoints()] == [("store", ["uploads"])]

@@ -1,4 +1,4 @@
-/* Checkpoints across password rotations and volume renames. */
+/* Checkpoints across password rotations, volume renames and drains. */
 #include "tests/unit/apiserver/deploys/checkpoint_world.h"
 
 #define CHILD "{'project':'shop','name':'child','inherit':'web','command':['work']}"
@@ -68,11 +68,22 @@ static void a_renamed_volume_is_copied_under_its_new_name(void **state) {
   expect_in_plan(w, chosen(w)->id, "child stays stopped");
 }
 
+static void a_drained_node_prevents_the_rollback(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+
+  Model__Node node = *api_cache_node(&w->api.cache, "n1", NULL);
+  PB_SET(&node, drain, true);
+  put(w, KEY_NODES "n1", &node.base);
+  expect_refusal(w, "run `orcactl node undrain n1` first");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       SHOP_TEST(a_password_rotated_with_the_deploy_stays),
       SHOP_TEST(a_later_rotation_returns_to_that_password),
       SHOP_TEST(a_renamed_volume_is_copied_under_its_new_name),
+      SHOP_TEST(a_drained_node_prevents_the_rollback),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
