@@ -26,6 +26,7 @@
 #include "orca-apiserver/deploy/removed_settings.h"
 #include "orca-apiserver/deploy/rollout_verdicts.h"
 #include "orca-apiserver/deploy/stored_files.h"
+#include "orca-apiserver/state/dependencies/exited_servers.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/processes/revision_commit.h"
@@ -322,7 +323,8 @@ static void plan_service(const struct api_cache *cache, const Model__ServiceSpec
   bool same = current && current->spec && compose_deploy_same_revision(cache, spec, current->spec);
   const struct api_rebuilt_service *rebuilt = same ? api_rebuilt_of(o->rebuilt, spec, old->revision) : NULL;
   item->older_secrets = has_older_secrets(cache, spec);
-  bool restarts = changes_network(cache, spec, set->cluster) || needs_new_secrets(item, spec, o) || init_job_precedes(cache, set, spec);
+  bool restarts = changes_network(cache, spec, set->cluster) || needs_new_secrets(item, spec, o) || init_job_precedes(cache, set, spec) ||
+                  service_has_exited_server(cache, old);
   const Model__Revision *adopted = same || restarts ? NULL : revision_to_adopt(cache, old, current, spec, o->rebuilt);
   if (adopted) {
     item->change = API_CHANGE_UPDATE;

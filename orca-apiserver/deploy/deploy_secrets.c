@@ -7,6 +7,7 @@
 #include "common/cleanup.h"
 #include "common/compose/generated.h"
 #include "common/json.h"
+#include "common/spec/engines/connection.h"
 #include "common/spec/import/secret_hints.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/secret_history.h"
@@ -64,8 +65,7 @@ bool deploy_secrets_concern(const json_t *secrets, const Model__ServiceSpec *spe
 
 /* ---- notes ---- */
 
-static void add_note(struct spec_set *set, const char *project, const char *name, const char *meaning, const char *advice) {
-  AUTO_FREE char *key = xasprintf("secret %s/%s", project, name);
+static void add_note_once(struct spec_set *set, const char *project, const char *key, const char *meaning, const char *advice) {
   json_each(note, set->notes) {
     if (strcmp(json_text(note, "key"), key) == 0)
       return;
@@ -74,6 +74,40 @@ static void add_note(struct spec_set *set, const char *project, const char *name
   if (!set->notes)
     set->notes = allocated(json_array());
   json_array_append_new(set->notes, json_pack("{s:s, s:s, s:s, s:s}", "project", project, "key", key, "meaning", meaning, "advice", advice));
+}
+
+static void add_note(struct spec_set *set, const char *project, const char *name, const char *meaning, const char *advice) {
+  AUTO_FREE char *key = xasprintf("secret %s/%s", project, name);
+  add_note_once(set, project, key, meaning, advice);
+}
+
+static int stop_at_file(void *wanted, const char *name, bool file) {
+  return file && strcmp(name, *(const char **)wanted) == 0 ? -1 : 0;
+}
+
+static bool uses_as_password(const Model__ServiceSpec *spec, const char *name) {
+  AUTO_FREE char *reference = xasprintf("${secrets.%s}", name);
+  for (size_t i = 0; i < spec->n_env; i++) {
+    const char *variable = PB_STR(spec->env[i]->key);
+    if (strstr(variable, "PASSWORD") && strstr(PB_STR(spec->env[i]->value), reference))
+      return true;
+    if (strstr(variable, "PASSWORD_FILE") && spec_secret_names(spec, stop_at_file, (void *)&name) < 0)
+      return true;
+  }
+  return false;
+}
+
+void deploy_secrets_note_databases(const struct api_cache *cache, struct spec_set *set, const char *project, const char *name) {
+  struct api_records all = api_records_of_project(cache, API_SERVICES, project);
+  for (const Model__Service *service; (service = api_next(&all));) {
+    const Model__ServiceSpec *spec = api_service_spec(cache, service);
+    if (!spec || !uses_as_password(spec, name) || !connection_password_is_stored(connection_engine(spec)))
+      continue;
+
+    AUTO_FREE char *key = xasprintf("database %s/%s, secret %s", project, service->name, name);
+    AUTO_FREE char *advice = xasprintf("also change it in `orcactl db shell %s/%s`, or clients will fail to connect", project, service->name);
+    add_note_once(set, project, key, "a deploy does not change the password stored in the database", advice);
+  }
 }
 
 static void note_changed(struct spec_set *set, const char *project, const char *name) {
@@ -180,8 +214,11 @@ static int review_secret(void *arg, const char *name, bool file) {
 
   const json_t *value = json_object_get(json_object_get(r->set->secrets, r->project), name);
   if (value) {
-    if (!deploy_secrets_has_value(r->ring, stored, value))
-      note_changed(r->set, r->project, name);
+    if (deploy_secrets_has_value(r->ring, stored, value))
+      return 0;
+
+    note_changed(r->set, r->project, name);
+    deploy_secrets_note_databases(r->cache, r->set, r->project, name);
     return 0;
   }
 

@@ -25,6 +25,8 @@ bool deploy_secrets_mark_deployed(const struct api_cache *cache, const struct ke
 /* Adds a note to the set for each secret whose value the deploy replaces, and for each that keeps a value other than the file's default. */
 void deploy_secrets_add_notes(const struct api_cache *cache, const struct keyring *ring, struct spec_set *set);
 void deploy_secrets_note_renamed(struct spec_set *set, const char *project, const char *name, const char *deployed_name);
+/* Adds a note for each deployed database that has stored the changing secret as a password. */
+void deploy_secrets_note_databases(const struct api_cache *cache, struct spec_set *set, const char *project, const char *name);
 /* Adds a note that the secret is used in place of an unset variable. */
 void deploy_secrets_note_kept(struct spec_set *set, const char *project, const char *name);
 

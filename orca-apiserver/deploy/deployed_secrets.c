@@ -89,8 +89,11 @@ static bool can_keep_name(const struct project *p, const char *name, const char 
 static void note_if_changed(const struct project *p, const char *name, const char *deployed_name) {
   const Model__Secret *stored = find_alias(p, name, deployed_name);
   const json_t *value = json_object_get(p->values, name);
-  if (stored && value && strcmp(name, deployed_name) != 0 && !belongs_to(p, stored, value))
-    deploy_secrets_note_renamed(p->set, p->name, name, deployed_name);
+  if (!stored || !value || strcmp(name, deployed_name) == 0 || belongs_to(p, stored, value))
+    return;
+
+  deploy_secrets_note_renamed(p->set, p->name, name, deployed_name);
+  deploy_secrets_note_databases(p->cache, p->set, p->name, deployed_name);
 }
 
 static void keep_names_in_text(struct project *p, char **text, const char *deployed) {

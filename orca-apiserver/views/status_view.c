@@ -16,6 +16,7 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/backups/backup_records.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/dependencies/exited_servers.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/operations/drills.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
@@ -268,6 +269,12 @@ void api_view(const struct api_cache *cache, const struct api_stats *stats, cons
       continue;
     }
     bool is_target = instance->revision == service->revision && instance->generation == service->generation;
+    if (instance_is_exited_server(cache, instance, status)) {
+      v->has_ended |= is_target && current && v->rollout->state == MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE;
+      said = is_target ? &error : &old_error;
+      *said = "the server exited with code 0: start it with `orcactl restart`, or set `restart` to `always` and deploy";
+      continue;
+    }
     const Model__ServiceSpec *own = status && status->completed ? api_spec(cache, project, name, instance->revision) : NULL;
     if (instance->completed || (own && !spec_serves(own))) {
       v->completed++;

@@ -171,6 +171,10 @@ const struct engine *connection_engine(const Model__ServiceSpec *spec) {
   return *spec_env(spec, "POSTGRES_MEMBERS") ? engine_by_name("postgres") : engine_of_service(spec);
 }
 
+bool connection_password_is_stored(const struct engine *engine) {
+  return engine && engine != engine_by_name("redis");
+}
+
 int connection_of_service(const Model__ServiceSpec *spec, struct connection *ret, struct err *err) {
   const struct engine *engine = connection_engine(spec);
   if (!engine)

@@ -21,5 +21,7 @@ const char *connection_check_variable(const char *name);
 
 /* Like engine_of_service(), but also recognizes managed PostgreSQL, and no job. */
 const struct engine *connection_engine(const Model__ServiceSpec *spec);
+/* Returns whether the server reads its password variable only when it initializes an empty volume. engine may be NULL. */
+bool connection_password_is_stored(const struct engine *engine);
 
 #endif

@@ -13,6 +13,7 @@
 #include "common/envfile/envfile.h"
 #include "common/http/http.h"
 #include "common/json.h"
+#include "common/spec/engines/connection.h"
 #include "orcactl/commands/tables.h"
 #include "orcactl/core/api.h"
 #include "orcactl/databases/database.h"
@@ -106,10 +107,8 @@ static void report_secret(struct ctl *ctl, const json_t *existing, const char *n
   }
 }
 
-/* Such a server reads its password variable only when it initializes an empty volume. */
 static bool stores_its_password(const struct database *db) {
-  const char *engine = json_text(db->service, "engine");
-  return db->has_members || (*engine && strcmp(engine, "redis") != 0 && strcmp(engine, "valkey") != 0);
+  return db->has_members || connection_password_is_stored(engine_by_name(json_text(db->service, "engine")));
 }
 
 static void report_outdated(struct ctl *ctl, const json_t *services) {

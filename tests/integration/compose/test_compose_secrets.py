@@ -1,9 +1,10 @@
 """The secrets of a Compose project survive a missing .env file, new services and rollbacks."""
 import json
+import os
 
 import pytest
 from earlier_release import programs_of
-from orca import APP, BIN, Cluster, wait_for
+from orca import APP, BIN, Cluster, busybox_image, docker, wait_for
 
 
 @pytest.fixture(scope="module")
@@ -282,3 +283,32 @@ def test_rotations_of_the_previous_release_are_kept(tmp_path):
 
         project.variables(**stale)
         assert "SET_TOKEN: ignoring the outdated value" in project.ctl("plan").stderr
+
+
+@pytest.mark.long
+def test_a_deploy_starts_an_exited_database_and_warns_of_a_new_password(c, tmp_path, request):
+    def is_healthy():
+        return c.api("GET", "/api/v1/status?project=ledger").json()["well"]
+
+    image = f"orca-test-ledger:{os.getpid()}"
+    busybox_image(image, "sh", "sleep", "test", "touch")
+    request.addfinalizer(lambda: docker("rmi", "-f", image, check=False))
+
+    project = Project(c, tmp_path / "ledger")
+    project.keys["db"] = {"image": image, "expose": [], "volumes": ["data:/data"],
+                          "entrypoint": ["sh", "-c", "until test -e /end; do sleep 0.1; done"],
+                          "stop_grace_period": "1s", "healthcheck": {"test": "true"},
+                          "x-orca": {"backup": {"engine": "postgres"}, "deploy": {"min_ready": "0s"}}}
+    project.write(db={"POSTGRES_PASSWORD": "${DB_PASSWORD}"})
+    project.variables(DB_PASSWORD="Real-1")
+    assert "db shell" not in project.ctl("deploy").stderr
+
+    project.ctl("exec", "ledger/db", "--", "touch", "/end", check=False)
+    wait_for(lambda: "the server exited with code 0" in project.ctl("status", check=False).stdout)
+    assert not is_healthy()
+    assert "db shell" not in project.ctl("deploy").stderr
+    assert c.running("ledger/db") and is_healthy()
+
+    project.variables(DB_PASSWORD="Real-2")
+    for verb in ("plan", "deploy"):
+        assert "`orcactl db shell ledger/db`" in project.ctl(verb).stderr

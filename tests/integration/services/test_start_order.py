@@ -141,7 +141,8 @@ def test_a_server_that_has_ended_is_not_healthy(shared):
     docker("exec", shared.running("later/late")[0]["Id"], "/bin/touch", "/end", check=False)
     wait_for(lambda: detail(shared, "later", "late")["instances"][0]["state"] == "exited")
     assert not status(shared, "later")["well"]
-    assert deploy(shared, "later", text, check=False).returncode == 1
+    deploy(shared, "later", text)
+    assert shared.running("later/late") and status(shared, "later")["well"]
 
 
 @pytest.mark.long
