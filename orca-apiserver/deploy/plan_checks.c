@@ -9,6 +9,7 @@
 #include "common/spec/rules/spec_inherit.h"
 #include "common/spec/rules/spec_options.h"
 #include "orca-apiserver/access/domains.h"
+#include "orca-apiserver/deploy/checks/database_conflicts.h"
 #include "orca-apiserver/deploy/checks/image_volume_checks.h"
 #include "orca-apiserver/deploy/major_versions.h"
 #include "orca-apiserver/deploy/checks/member_checks.h"
@@ -238,4 +239,21 @@ void plan_check_scope(const struct scope *scope, const struct api_plan_options *
     else
       spec_fault_add(faults, "", 0, 0, place, "%s is no longer a preview", spec->project);
   }
+}
+
+void plan_check_databases(const struct api_cache *cache, const struct api_plan *plan, struct spec_faults *faults) {
+  struct database_change *changes = xcalloc(plan->count + 1, sizeof *changes);
+  size_t count = 0;
+  for (size_t i = 0; i < plan->count; i++) {
+    const struct api_plan_item *item = &plan->items[i];
+    const Model__ServiceSpec *spec = item->revision ? item->revision->spec : api_service_spec(cache, item->service);
+    if (!item->is_job && item->change != API_CHANGE_NONE)
+      changes[count++] = (struct database_change){item->project, item->name, item->service, spec};
+  }
+
+  struct err err;
+  for (size_t i = 0; i < count; i++)
+    if (database_conflicts_check(cache, changes, count, i, &err) < 0)
+      spec_fault_add(faults, "", 0, 0, "services", "%s/%s: %s", changes[i].project, changes[i].name, err.msg);
+  free(changes);
 }

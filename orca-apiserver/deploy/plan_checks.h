@@ -12,5 +12,7 @@ void plan_check_set(struct scope *scope, Model__ServiceSpec *const *staying, siz
                     struct spec_faults *faults);
 /* Adds a fault if one of the specs that stay inherits from the pruned service. */
 void plan_check_pruned_parent(const Model__Service *pruned, Model__ServiceSpec *const *staying, size_t count, struct spec_faults *faults);
+/* Checks the finished plan: see checks/database_conflicts.h. */
+void plan_check_databases(const struct api_cache *cache, const struct api_plan *plan, struct spec_faults *faults);
 
 #endif

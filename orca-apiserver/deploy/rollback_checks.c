@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/access/domains.h"
+#include "orca-apiserver/deploy/checks/database_conflicts.h"
 #include "orca-apiserver/deploy/checks/image_volume_checks.h"
 #include "orca-apiserver/deploy/major_versions.h"
 #include "orca-apiserver/deploy/redeploy.h"
@@ -44,6 +45,8 @@ int rollback_check_revision(const struct api_cache *cache, const Model__Service 
     return err_set(err, ERR_UNPROCESSABLE, "revision %" PRIu64 " of %s/%s has `%s`, which bypasses the team login: deploy its image instead", number,
                    service->project, service->name, team_auth_bypass(spec));
   if (major_version_check(cache, spec, err) < 0 || image_volumes_check_service(cache, service, spec, err) < 0)
+    return -1;
+  if (database_conflicts_check_service(cache, service, spec, err) < 0)
     return -1;
   return sees ? api_domains_free(cache, spec, sees, arg, err) : api_domains_free(cache, spec, is_project, service->project, err);
 }

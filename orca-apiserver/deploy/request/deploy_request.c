@@ -14,6 +14,7 @@
 #include "orca-apiserver/deploy/garbage_collection.h"
 #include "orca-apiserver/deploy/only_new.h"
 #include "orca-apiserver/deploy/previews/preview_secrets.h"
+#include "orca-apiserver/deploy/plan_checks.h"
 #include "orca-apiserver/deploy/runtime/host_paths.h"
 #include "orca-apiserver/git/git_state.h"
 #include "orca-apiserver/rest/api.h"
@@ -157,6 +158,12 @@ int deploy_request_plan(struct api_request *r, struct deploy_request *d, bool di
   if (api_plan_make(&r->api->cache, &d->set, &options, plan, faults, err) < 0) {
     deploy_edits_explain(&d->edits, faults);
     return -1;
+  }
+
+  plan_check_databases(&r->api->cache, plan, faults);
+  if (faults->count) {
+    api_plan_free(plan);
+    return err_set(err, ERR_UNPROCESSABLE, "%zu errors", faults->count);
   }
 
   plan_host_paths(&r->api->cache, d, plan);

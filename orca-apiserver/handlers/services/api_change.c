@@ -14,6 +14,7 @@
 #include "orca-apiserver/deploy/deploy_plan.h"
 #include "orca-apiserver/deploy/edits/edit_report.h"
 #include "orca-apiserver/deploy/garbage_collection.h"
+#include "orca-apiserver/deploy/checks/database_conflicts.h"
 #include "orca-apiserver/deploy/checks/image_volume_checks.h"
 #include "orca-apiserver/deploy/checks/member_checks.h"
 #include "orca-apiserver/deploy/process_change.h"
@@ -312,6 +313,10 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
   PB_SET(s, updated_ms, api_now_ms(w->api));
   int rc = apply(w, old, s, txn, err);
+  if (rc == 0) {
+    const Model__ServiceSpec *spec = api_service_spec(&w->api->cache, c->verb == VERB_REDEPLOY ? old : s); /* its new revision is not stored yet */
+    rc = database_conflicts_check_service(&w->api->cache, s, spec, err);
+  }
   if (rc == 0) {
     if (!s->stopped && s->paused) {
       s->has_paused = s->paused = 0;

@@ -1,0 +1,146 @@
+#include "orca-apiserver/deploy/checks/database_conflicts.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/spec/sandbox_name.h"
+#include "orca-apiserver/deploy/checks/data_directory.h"
+#include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+
+#define CORRUPTS "two database servers would corrupt the data in %.100s: "
+
+struct claim {
+  const struct api_cache *cache;
+  const struct database_change *changes;
+  size_t count;
+  const Model__Service *service;
+  struct data_directory directory;
+  bool is_new; /* the service did not have this directory before */
+};
+
+static bool uses_directory(const struct claim *claim, const Model__ServiceSpec *spec) {
+  struct data_directory other;
+  if (!data_directory_find(spec, &other))
+    return false;
+
+  bool collides = data_directories_collide(&claim->directory, &other);
+  free(other.id);
+  return collides;
+}
+
+static bool is_named(const Model__Service *service, const char *project, const char *name) {
+  return strcmp(service->name, name) == 0 && strcmp(service->project, project) == 0;
+}
+
+/* Returns how many of the service's instances can use one copy of the directory once it is started. */
+static uint32_t server_count(const Model__Service *service, const struct data_directory *directory) {
+  if (service_replicas_mode(service) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE || (directory->spec->identity && service->replicas))
+    return 1;
+  if (service_replicas_mode(service) == MODEL__REPLICAS_MODE__REPLICAS_AUTO && service->scale)
+    return service->scale->max;
+  return service->replicas;
+}
+
+static bool is_started(const Model__Service *service) {
+  return !service->stopped && (service->replicas || service_replicas_mode(service) != MODEL__REPLICAS_MODE__REPLICAS_FIXED);
+}
+
+static bool has_instance(const struct claim *claim, const Model__Service *service) {
+  struct api_records all = api_records_of(claim->cache, API_INSTANCES, service->project, service->name);
+  return api_next(&all) != NULL;
+}
+
+/* Agents wait for the containers of a deleted service, but only on local named volumes. */
+static bool agent_waits(const struct claim *claim) {
+  return !claim->directory.is_host_path && !claim->directory.is_shared;
+}
+
+static int refuse(const struct claim *claim, const Model__Service *other, const char *detail, struct err *err) {
+  const char *source = claim->directory.source;
+  if (strcmp(other->project, claim->service->project) != 0)
+    return err_set(err, ERR_UNPROCESSABLE, CORRUPTS "another project uses it. Choose another path, or pin the servers to different nodes", source);
+  return err_set(err, ERR_UNPROCESSABLE, CORRUPTS "%s/%s %s", source, other->project, other->name, detail);
+}
+
+static const struct database_change *change_of(const struct claim *claim, const Model__Service *service) {
+  for (size_t i = 0; i < claim->count; i++)
+    if (is_named(service, claim->changes[i].project, claim->changes[i].name))
+      return &claim->changes[i];
+  return NULL;
+}
+
+/* The last completed revision counts, because it may still run, and a failed rollout returns to it. */
+static int check_deployed(const struct claim *claim, const Model__Service *other, struct err *err) {
+  bool is_wanted = uses_directory(claim, api_service_spec(claim->cache, other));
+  if (!is_wanted && !uses_directory(claim, completed_spec(claim->cache, other)))
+    return 0;
+
+  const struct database_change *change = change_of(claim, other);
+  bool is_removed = change && !change->service;
+  bool may_run = is_started(other) || has_instance(claim, other);
+  if (!may_run && (is_removed || !claim->is_new))
+    return 0;
+  if (is_removed && is_wanted && agent_waits(claim))
+    return 0;
+
+  if (!is_removed && change && !uses_directory(claim, change->spec))
+    return refuse(claim, other, "uses it until its rollout is complete. Deploy that service first", err);
+  if (is_wanted && agent_waits(claim))
+    return refuse(claim, other, "already uses it. Remove that service with `deploy --prune` or `orcactl rm --purge`; the data is kept", err);
+  return refuse(claim, other, "already uses it. First remove that service with `orcactl rm --purge`; the data is kept", err);
+}
+
+static int check_deleted(const struct claim *claim, struct err *err) {
+  struct api_records all = api_records(claim->cache, API_REMOVED);
+  for (const Model__Removed *removed; (removed = api_next(&all));) {
+    const Model__Service *other = removed->service;
+    if (!other || !removed->revision || is_named(claim->service, other->project, other->name))
+      continue;
+
+    bool is_stopping = !api_cache_service(claim->cache, other->project, other->name, NULL) && has_instance(claim, other);
+    if (is_stopping && uses_directory(claim, removed->revision->spec))
+      return refuse(claim, other, "was deleted, but is still stopping. Try again when it has exited", err);
+  }
+  return 0;
+}
+
+static int check_others(const struct claim *claim, struct err *err) {
+  for (size_t i = 0; i < claim->count; i++) {
+    const Model__Service *other = claim->changes[i].service;
+    if (other && other != claim->service && (claim->is_new || is_started(other)) && uses_directory(claim, claim->changes[i].spec))
+      return refuse(claim, other, "would use it too. Give each server its own volume or subpath", err);
+  }
+
+  struct api_records all = api_records(claim->cache, API_SERVICES);
+  for (const Model__Service *other; (other = api_next(&all));)
+    if (!is_named(claim->service, other->project, other->name) && !project_is_sandbox(other->project) && check_deployed(claim, other, err) < 0)
+      return -1;
+  return agent_waits(claim) ? 0 : check_deleted(claim, err);
+}
+
+static int check_claim(struct claim *claim, struct err *err) {
+  const Model__Service *service = claim->service, *old = api_cache_service(claim->cache, service->project, service->name, NULL);
+  claim->is_new = !old || !(uses_directory(claim, api_service_spec(claim->cache, old)) || uses_directory(claim, completed_spec(claim->cache, old)));
+
+  uint32_t servers = server_count(service, &claim->directory);
+  if (servers > 1 && (claim->is_new || servers > server_count(old, &claim->directory)))
+    return refuse(claim, service, "would share it between its replicas. Use one replica, or `identity = true` for separate volumes", err);
+
+  return claim->is_new || (is_started(service) && !is_started(old)) ? check_others(claim, err) : 0;
+}
+
+int database_conflicts_check(const struct api_cache *cache, const struct database_change *changes, size_t count, size_t index, struct err *err) {
+  struct claim claim = {.cache = cache, .changes = changes, .count = count, .service = changes[index].service};
+  if (!claim.service || !data_directory_find(changes[index].spec, &claim.directory))
+    return 0;
+
+  int rc = check_claim(&claim, err);
+  free(claim.directory.id);
+  return rc;
+}
+
+int database_conflicts_check_service(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *spec, struct err *err) {
+  return database_conflicts_check(cache, &(struct database_change){service->project, service->name, service, spec}, 1, 0, err);
+}
