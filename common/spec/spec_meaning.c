@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/engines/engine.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/roles.h"
 #include "common/spec/rules/spec_files.h"
@@ -223,8 +224,16 @@ bool spec_awaits_build(const Model__ServiceSpec *spec) {
   return (spec->build || spec->inherited) && !*PB_STR(spec->image);
 }
 
+/* A lock file with a process ID does not keep out a server in another container. */
+static bool is_database_on_host_path(const Model__ServiceSpec *spec) {
+  for (size_t i = 0; i < spec->n_mounts; i++)
+    if (!spec->mounts[i]->read_only && *PB_STR(spec->mounts[i]->source) == '/')
+      return engine_of_service(spec) != NULL;
+  return false;
+}
+
 bool spec_binds_node_resource(const Model__ServiceSpec *spec) {
-  if (spec->compose && spec->compose->exclusive)
+  if ((spec->compose && spec->compose->exclusive) || is_database_on_host_path(spec))
     return true;
 
   bool own_port = PB_GET(spec, port, 0) && strcmp(PB_STR(spec->network), "host") == 0; /* then it is the node's */

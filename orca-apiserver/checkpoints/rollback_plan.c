@@ -259,11 +259,11 @@ static bool is_drained(const struct api_cache *cache, const char *name) {
 }
 
 /* Returns a drained node that has the service's data, or an instance that has found no other node. Else NULL. */
-static const char *drained_node_of(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+static const char *drained_node_of(const struct api_cache *cache, const Model__ServiceSpec *spec, uint32_t members) {
   struct api_records volumes = volumes_of_project(cache, spec->project);
   for (const Model__VolumeRecord *record; (record = api_next(&volumes));) {
     bool is_per_node = record->slot && !record->member;
-    if (!is_per_node && spec_uses_volume(spec, record->name) && is_drained(cache, volume_home(record)))
+    if (!is_per_node && record->member <= members && spec_uses_volume(spec, record->name) && is_drained(cache, volume_home(record)))
       return volume_home(record);
   }
 
@@ -279,7 +279,8 @@ static int check_can_start(const struct workloads *all, const struct rollback_it
   if (!item->starts || !item->workload->service)
     return 0;
 
-  const char *node = drained_node_of(all->cache, api_spec(all->cache, all->project, item->workload->name, item->revision));
+  const Model__ServiceSpec *spec = api_spec(all->cache, all->project, item->workload->name, item->revision);
+  const char *node = drained_node_of(all->cache, spec, item->workload->service->replicas);
   if (node)
     return err_set(err, ERR_CONFLICT, "%s/%s could not start again, because node %s is drained: run `orcactl node undrain %s` first", all->project,
                    item->workload->name, node, node);
@@ -338,7 +339,10 @@ static int check_revision(struct rollback_plan *plan, const struct rollback_item
   const Model__Revision *target = api_cache_revision(cache, plan->all.project, item->workload->name, item->revision);
   if (!service)
     return spec_check_all(target->spec, api_cache_cluster(cache, NULL), err);
-  if (rollback_check_revision(cache, service, item->revision, caller_sees, caller, err) < 0)
+
+  Model__Service switched = *service; /* shares its parts */
+  PB_SET(&switched, stopped, !item->starts);
+  if (rollback_check_revision(cache, &switched, item->revision, caller_sees, caller, err) < 0)
     return -1;
 
   /* The rollback check compares a child with its parent's current revision, but the parent is rolled back too. */

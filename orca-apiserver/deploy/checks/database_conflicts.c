@@ -3,10 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/bus/pb.h"
 #include "common/spec/sandbox_name.h"
 #include "orca-apiserver/deploy/checks/data_directory.h"
+#include "orca-apiserver/state/dependencies/exited_servers.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define CORRUPTS "two database servers would corrupt the data in %.100s: "
@@ -20,12 +23,34 @@ struct claim {
   bool is_new; /* the service did not have this directory before */
 };
 
+/* Returns "" unless the directory is a host path of one known node. */
+static const char *host_of(const struct api_cache *cache, const struct data_directory *directory) {
+  const Model__ServiceSpec *spec = directory->spec;
+  if (!directory->is_host_path || directory->is_shared)
+    return "";
+  if (spec->placement && spec->placement->node)
+    return spec->placement->node;
+
+  struct volume_use use;
+  for (size_t at = 0; spec_next_volume(spec, &at, &use);) {
+    const Model__VolumeRecord *record = volume_get(cache, spec->project, use.name, "", NULL);
+    if (volume_exists(record) && use.path && strcmp(use.path, directory->source) == 0)
+      return volume_home(record);
+  }
+  return "";
+}
+
+static bool are_on_different_hosts(const struct api_cache *cache, const struct data_directory *a, const struct data_directory *b) {
+  const char *first = host_of(cache, a), *second = host_of(cache, b);
+  return *first && *second && strcmp(first, second) != 0;
+}
+
 static bool uses_directory(const struct claim *claim, const Model__ServiceSpec *spec) {
   struct data_directory other;
   if (!data_directory_find(spec, &other))
     return false;
 
-  bool collides = data_directories_collide(&claim->directory, &other);
+  bool collides = data_directories_collide(&claim->directory, &other) && !are_on_different_hosts(claim->cache, &claim->directory, &other);
   free(other.id);
   return collides;
 }
@@ -36,7 +61,9 @@ static bool is_named(const Model__Service *service, const char *project, const c
 
 /* Returns how many of the service's instances can use one copy of the directory once it is started. */
 static uint32_t server_count(const Model__Service *service, const struct data_directory *directory) {
-  if (service_replicas_mode(service) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE || (directory->spec->identity && service->replicas))
+  if (service_replicas_mode(service) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE)
+    return directory->is_shared ? UINT32_MAX : 1;
+  if (directory->spec->identity && service->replicas && !directory->is_shared)
     return 1;
   if (service_replicas_mode(service) == MODEL__REPLICAS_MODE__REPLICAS_AUTO && service->scale)
     return service->scale->max;
@@ -60,7 +87,10 @@ static bool agent_waits(const struct claim *claim) {
 static int refuse(const struct claim *claim, const Model__Service *other, const char *detail, struct err *err) {
   const char *source = claim->directory.source;
   if (strcmp(other->project, claim->service->project) != 0)
-    return err_set(err, ERR_UNPROCESSABLE, CORRUPTS "another project uses it. Choose another path, or pin the servers to different nodes", source);
+    return err_set(
+        err, ERR_UNPROCESSABLE,
+        CORRUPTS "another project uses it. Remove that server with `orcactl rm --purge`, choose another path, or pin the servers to different nodes",
+        source);
   return err_set(err, ERR_UNPROCESSABLE, CORRUPTS "%s/%s %s", source, other->project, other->name, detail);
 }
 
@@ -88,7 +118,7 @@ static int check_deployed(const struct claim *claim, const Model__Service *other
   if (!is_removed && change && !uses_directory(claim, change->spec))
     return refuse(claim, other, "uses it until its rollout is complete. Deploy that service first", err);
   if (is_wanted && agent_waits(claim))
-    return refuse(claim, other, "already uses it. Remove that service with `deploy --prune` or `orcactl rm --purge`; the data is kept", err);
+    return refuse(claim, other, "already uses it. Remove that service with `orcactl deploy --prune` or `orcactl rm --purge`; the data is kept", err);
   return refuse(claim, other, "already uses it. First remove that service with `orcactl rm --purge`; the data is kept", err);
 }
 
@@ -126,9 +156,13 @@ static int check_claim(struct claim *claim, struct err *err) {
 
   uint32_t servers = server_count(service, &claim->directory);
   if (servers > 1 && (claim->is_new || servers > server_count(old, &claim->directory)))
-    return refuse(claim, service, "would share it between its replicas. Use one replica, or `identity = true` for separate volumes", err);
+    return refuse(claim, service, "would share it between its replicas. Use one replica, or `identity = true` with a volume that is not shared", err);
 
-  return claim->is_new || (is_started(service) && !is_started(old)) ? check_others(claim, err) : 0;
+  if (claim->is_new)
+    return check_others(claim, err);
+
+  bool was_down = !is_started(old) || service_has_exited_server(claim->cache, old);
+  return was_down && is_started(service) ? check_others(claim, err) : 0;
 }
 
 int database_conflicts_check(const struct api_cache *cache, const struct database_change *changes, size_t count, size_t index, struct err *err) {

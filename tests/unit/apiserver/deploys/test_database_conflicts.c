@@ -52,6 +52,8 @@ static void replicas_need_separate_volumes(void **state) {
 
   deploy(*state, "", DB "," SERVER("members", ON("a") ",'identity':true,'replicas':3") "," SERVER("nodes", ON("b") ",'replicas':'per-node'"));
   REFUSED("", SERVER("db", ON("data") ",'replicas':2"), "one replica");
+  post(*state, "deploy", "{'cluster':{'policy':{'allow_volume_drivers':['local','nfs']}},'services':[" DB "]}", NULL);
+  REFUSED("", SERVER("nfs", "'volumes':[{'source':'c','target':'" DATA "','shared':true,'driver':'nfs'}],'replicas':'per-node'"), "one replica");
   post(*state, "services/db/scale", "{'replicas':2}", "one replica");
 }
 
@@ -70,6 +72,8 @@ static void a_directory_is_free_only_after_the_rollout(void **state) {
 static void a_host_path_is_free_only_after_the_server_has_exited(void **state) {
   post(*state, "deploy", "{'cluster':{'policy':{'allow_host_paths':['/srv']}},'services':[" SERVER("db", ON_HOST("n1")) "]}", NULL);
   end_rollout(*state, "db", COMPLETE);
+  struct world *w = *state;
+  assert_true(spec_binds_node_resource(api_spec(&w->api.cache, "shop", "db", 1)));
   REFUSED("?prune", SERVER("pg", ON_HOST("n1")), "First remove");
 
   deploy(*state, "?prune", SERVER("far", ON_HOST("n2")));
@@ -87,6 +91,14 @@ static void an_existing_conflict_can_be_repaired(void **state) {
   put(w, key, &revision->base);
 
   deploy(w, "", DB "," PG "," WEB("1"));
+
+  put_instance(w, "shop", "pg", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
+  key_numbered(key, KEY_INSTANCES, "shop", "pg", 1);
+  Model__Instance exited = *(const Model__Instance *)api_record_at(&w->api.cache, API_INSTANCES, key, NULL);
+  PB_SET(&exited, completed, true);
+  put(w, key, &exited.base);
+  REFUSED("", PG, "shop/db");
+
   post(w, "services/pg/stop", "{}", NULL);
   post(w, "services/pg/start", "{}", "shop/db");
   post(w, "services/pg/restart", "{}", "shop/db");

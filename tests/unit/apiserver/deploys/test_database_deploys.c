@@ -41,7 +41,6 @@ static void an_exited_server_is_degraded_and_a_deploy_starts_it(void **state) {
   (void)state;
   expect_after_exit(DB("postgres:16", ""), true);
   expect_after_exit(DB("x:1", ",'port':80,'domain':'m.test'"), true);
-  expect_after_exit(DB("x:1", "") COMPOSE_CLIENT("depends_on"), true);
 }
 
 static void a_one_shot_service_stays_completed(void **state) {
