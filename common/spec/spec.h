@@ -237,7 +237,7 @@ const char *spec_dependency(const Model__ServiceSpec *spec, size_t n);
 bool spec_serves(const Model__ServiceSpec *spec);
 /* Whether its image is still to be built. */
 bool spec_awaits_build(const Model__ServiceSpec *spec);
-/* Binds a host port or a named volume: replaced stop-first. */
+/* Returns whether instances are replaced stop-first, for example because of a host port, a named volume or a database on a bind mount. */
 bool spec_binds_node_resource(const Model__ServiceSpec *spec);
 
 bool spec_volume_name_valid(const char *name);

@@ -55,7 +55,7 @@ static bool share_dependency_or_volume(const struct workload *a, const struct wo
   return false;
 }
 
-/* Builds finish and stopped services start in any order, so a migration job or a worker can get its new revision before the owner does. */
+/* A migration job or a worker can start its new revision first, while the owner is still being built or is stopped. */
 static bool is_part_of_deploy(const struct workloads *all, const struct workload *changed, const struct workload *owner) {
   if (changed == owner)
     return true;

@@ -26,7 +26,7 @@ static char *describe_outage(const struct api_cache *cache, const Model__Checkpo
     if (node_is_gone(cache, node))
       return xasprintf("its copy of volume %s is on the unreachable node %s", parts.records[i]->name, node);
 
-    /* Records of missing copies are not dropped until the hold ends. */
+    /* While a restored cluster is on hold, volume records still list copies that no longer exist. */
     if (cluster_is_held(cache) && !node_found_copy(cache, node, parts.copies[i]->name))
       return xasprintf("node %s has not reported its copy of volume %s", node, parts.records[i]->name);
   }

@@ -19,7 +19,7 @@ static bool is_later_build(const Model__Revision *current, const Model__Revision
   return pb_equal(&settings.base, &revision->spec->base);
 }
 
-/* This needs no deploy record, which may have expired. */
+/* Compares stored revisions, because the rollback's deploy record may have expired. */
 static bool redeploys_earlier_spec(const struct api_cache *cache, const Model__Revision *current, uint64_t number) {
   struct api_records all = api_records_of(cache, API_REVISIONS, current->project, current->name);
 

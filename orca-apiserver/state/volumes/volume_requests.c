@@ -153,7 +153,7 @@ static bool is_loaders(const struct api_cache *cache, const struct volume_restor
   return *request->loader && api_spec_volume(api_service_spec(cache, api_cache_service(cache, request->project, request->loader, NULL)), name);
 }
 
-/* Returns whether the volume still needs its own restore after this one. */
+/* Returns whether the linked volume needs a separate restore after this request. */
 static bool stays_unrestored(const struct api_cache *cache, const struct volume_restore *request, const struct linked_volume *v) {
   bool gets_dump = is_emptied(request, v->name) || strcmp(PB_STR(request->skipped), v->name) == 0;
   if (!volume_exists(v->record) || is_named(request, v->name) || gets_dump)
