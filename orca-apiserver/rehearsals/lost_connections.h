@@ -1,4 +1,4 @@
-/* Finds the clients that a deploy disconnects. A sandbox would not reveal them: it has a single network, and a removal starts nothing.
+/* Finds the clients that a deploy disconnects. A sandbox may not reveal them: it lacks most unchanged services, and a removal starts nothing.
  * Threads: pure functions of the cache and keyring. */
 #ifndef ORCA_APISERVER_REHEARSALS_LOST_CONNECTIONS_H
 #define ORCA_APISERVER_REHEARSALS_LOST_CONNECTIONS_H

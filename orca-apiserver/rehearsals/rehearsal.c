@@ -12,6 +12,7 @@
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/rehearsals/lost_connections.h"
 #include "orca-apiserver/sandboxes/sandbox.h"
+#include "orca-apiserver/sandboxes/sandbox_networks.h"
 #include "orca-apiserver/state/json_out.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
@@ -236,6 +237,9 @@ static void note_omissions(Model__Operation *operation, const struct dependency_
 }
 
 static void note_separate_networks(Model__Operation *operation, const struct api_cache *cache, const struct sandbox_plan *plan) {
+  if (sandbox_separates_services(cache, plan))
+    return;
+
   for (size_t i = 0; i < plan->count; i++) {
     for (size_t k = i + 1; k < plan->count; k++) {
       const Model__ServiceSpec *a = plan->entries[i].revision->spec, *b = plan->entries[k].revision->spec;

@@ -8,6 +8,7 @@
 #include "common/crypto/crypto.h"
 #include "common/spec/engines/backup_rules.h"
 #include "common/spec/rollout/sandbox_stop.h"
+#include "orca-apiserver/sandboxes/sandbox_networks.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/processes/process_group.h"
@@ -266,11 +267,14 @@ static int put_new(struct record_writer *writer, const struct sandbox_plan *plan
   PB_SET(sandbox, since_ms, now_ms);
   PB_SET(sandbox, deadline_ms, now_ms + LIFETIME_MS);
 
+  bool copies_networks = has_changes(plan) && sandbox_separates_services(writer->cache, plan);
   char limitation[SANDBOX_LIMITATION_MAX];
   memcpy(limitation, plan->limitation, sizeof limitation);
   for (const struct sandbox_entry *entry = plan->entries; entry < plan->entries + plan->count; entry++) {
     const char *node = sandbox_node_of(sandbox, list_entry(sandbox, entry));
     AUTO_PB Model__ServiceSpec *spec = sandbox_spec(entry->revision->spec, ret_name, entry->from_snapshot ? NULL : node, limitation);
+    if (copies_networks)
+      sandbox_copy_networks(writer->cache, entry->revision->spec, spec);
     if (has_changes(plan))
       sandbox_spec_add_deploy_steps(spec, entry->revision->spec, entry->changed);
     if (was_released(writer->cache, entry->revision))
