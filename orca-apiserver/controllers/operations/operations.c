@@ -6,6 +6,7 @@
 #include "orca-apiserver/access/operation_access.h"
 #include "orca-apiserver/controllers/operations/operation_kind.h"
 #include "orca-apiserver/controllers/table.h"
+#include "orca-apiserver/state/backups/pending_restores.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define SOON (100 * NS_PER_MS)
@@ -138,7 +139,7 @@ static void run(void *arg) {
     self->any_running |= operation->state == OPERATION(RUNNING);
     if (operation->state == OPERATION(RUNNING))
       advance(self, operation, txn);
-    else if (expires && operation_has_expired(ctx->cache, operation, controller_now_ms(ctx)))
+    else if (expires && operation_has_expired(ctx->cache, operation, controller_now_ms(ctx)) && !recovery_holds_volumes(ctx->cache, operation))
       api_put_at(txn, all.key, all.mod, NULL);
   }
 

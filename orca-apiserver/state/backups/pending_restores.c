@@ -32,15 +32,26 @@ static bool has_unfinished_step(const Model__Operation *recovery, const Model__B
 }
 
 bool volume_awaits_restore(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  const Model__Operation *recovery = recovery_unfinished(cache);
+  const Model__Operation *recovery = operation_newest(cache, OPERATION_RESTORE_CLUSTER);
   struct api_records backups = api_records_of_project(cache, API_BACKUPS, record->project);
 
   for (const Model__Backup *backup; (backup = api_next(&backups));) {
-    /* The request outlives a canceled recovery. The step outlives a manual restore, which replaces the request. */
+    /* A manual restore replaces the request, so the step counts too, even if the recovery was canceled. */
     bool is_pending = has_unfinished_request(backup, record) || has_unfinished_step(recovery, backup, record);
     if (is_pending && strcmp(backup_restore_slot(cache, backup), PB_STR(record->slot)) == 0)
       return true;
   }
+  return false;
+}
+
+bool recovery_holds_volumes(const struct api_cache *cache, const Model__Operation *operation) {
+  if (operation != operation_newest(cache, OPERATION_RESTORE_CLUSTER))
+    return false;
+
+  struct api_records all = api_records(cache, API_VOLUMES);
+  for (const Model__VolumeRecord *record; (record = api_next(&all));)
+    if (volume_exists(record) && !volume_is_reachable(cache, record) && volume_awaits_restore(cache, record))
+      return true;
   return false;
 }
 

@@ -5,6 +5,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/backups/pending_restores.h"
+#include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 
@@ -215,12 +216,47 @@ static void a_waiting_job_does_not_block_the_restore_of_its_host_path(void **sta
   world_free(w);
 }
 
+static const Model__Operation *recovery(void) {
+  return operation_newest(&w->api.cache, OPERATION_RESTORE_CLUSTER);
+}
+
+static void cancel_recovery(void) {
+  AUTO_PB Model__Operation *canceled = api_copy_or_new(recovery(), &model__operation__descriptor);
+  operation_end(canceled, OPERATION(CANCELLED), NULL, T0);
+  operation_put(&w->api.cache, canceled, begin()->txn);
+  end();
+}
+
+static void the_hold_outlives_a_canceled_recovery_and_its_request(void **state) {
+  (void)state;
+  for (const struct kind **kind = (const struct kind *[]){&only_path, &path, &plain, &driver, NULL}; *kind; kind++) {
+    start_recovery(*kind, NULL);
+    cancel_recovery();
+    put_backup_of((*kind)->name, NULL); /* a manual restore replaces the recovery's request */
+    assert_true(waits());
+
+    restore("data");
+    assert_true(waits());
+    assert_true(recovery_holds_volumes(&w->api.cache, recovery()) || volume_is_placeholder(volume((*kind)->name)));
+
+    restore((*kind)->name);
+    assert_false(waits());
+    assert_false(recovery_holds_volumes(&w->api.cache, recovery()));
+    world_free(w);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_linked_volume_waits_for_its_restore_or_a_reset), cmocka_unit_test(a_bound_volume_that_its_node_reports_again_is_still_held),
-      cmocka_unit_test(a_backup_from_before_a_rename_holds_its_volume),   cmocka_unit_test(the_hold_outlives_the_restore_request),
-      cmocka_unit_test(a_volume_loaded_from_a_dump_is_not_held),          cmocka_unit_test(a_placeholder_is_not_backed_up),
-      cmocka_unit_test(a_moved_placeholder_is_still_a_placeholder),       cmocka_unit_test(a_waiting_job_does_not_block_the_restore_of_its_host_path),
+      cmocka_unit_test(a_linked_volume_waits_for_its_restore_or_a_reset),
+      cmocka_unit_test(a_bound_volume_that_its_node_reports_again_is_still_held),
+      cmocka_unit_test(a_backup_from_before_a_rename_holds_its_volume),
+      cmocka_unit_test(the_hold_outlives_the_restore_request),
+      cmocka_unit_test(a_volume_loaded_from_a_dump_is_not_held),
+      cmocka_unit_test(a_placeholder_is_not_backed_up),
+      cmocka_unit_test(a_moved_placeholder_is_still_a_placeholder),
+      cmocka_unit_test(a_waiting_job_does_not_block_the_restore_of_its_host_path),
+      cmocka_unit_test(the_hold_outlives_a_canceled_recovery_and_its_request),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
