@@ -15,6 +15,7 @@
 #include "orca-apiserver/checkpoints/checkpoint_secrets.h"
 #include "orca-apiserver/checkpoints/rollback_archive.h"
 #include "orca-apiserver/checkpoints/rollback_dependencies.h"
+#include "orca-apiserver/checkpoints/stopped_owner.h"
 #include "orca-apiserver/checkpoints/unfinished_revisions.h"
 #include "orca-apiserver/deploy/rollback_checks.h"
 #include "orca-apiserver/state/operations/database_work.h"
@@ -32,6 +33,15 @@ const Model__Checkpoint *rollback_choose_checkpoint(const struct api_cache *cach
                              ? "the next deploy takes one. See `orcactl checkpoint list`"
                              : "set `checkpoint = true` in [service.deploy] to take one before each deploy";
     err_set(err, ERR_NOT_FOUND, "%s/%s has no checkpoint: %s, or restore a backup", project, name, remedy);
+    return NULL;
+  }
+
+  const char *stopped = id ? NULL : checkpoint_stopped_owner(cache, latest, name);
+  if (stopped) {
+    err_set(err, ERR_CONFLICT,
+            "%s/%s has no default checkpoint, because %s stayed stopped with a new revision during later deploys: add --checkpoint %s for the data "
+            "from before the last deploy, or --checkpoint %s for the older data from before that revision",
+            project, name, stopped, latest->id, latest->follows);
     return NULL;
   }
 

@@ -303,6 +303,7 @@ static void stopped_services_go_back_together_whichever_starts_first(void **stat
     start_service(w, i % 2 ? "web" : "worker");
     start_service(w, i % 2 ? "worker" : "web");
     expect_restored_revisions(w, i + 1, i + 1);
+    assert_ptr_equal(rollback_choose_checkpoint(&w->api.cache, service(w, "worker"), NULL, &(struct err){0}), chosen(w));
   }
 }
 
@@ -334,6 +335,25 @@ static void a_stopped_service_without_a_new_revision_takes_none(void **state) {
   assert_int_equal(checkpoint_count(w), 0);
 }
 
+static void a_stopped_service_does_not_set_the_default_for_later_deploys_of_others(void **state) {
+  struct world *w = *state;
+  const struct api_cache *cache = &w->api.cache;
+  struct err err;
+  deploy_stopped(w, APP("2") "," WORKER("worker", "2"));
+  start_service(w, "worker");
+  assert_ptr_equal(rollback_choose_checkpoint(cache, service(w, "worker"), NULL, &err), chosen(w));
+
+  deploy(w, "", WORKER("worker", "3"));
+  take_checkpoints(w);
+  end_rollout(w, "worker", COMPLETE);
+
+  const Model__Checkpoint *latest = checkpoint_latest(cache, "shop", "worker");
+  assert_null(rollback_choose_checkpoint(cache, service(w, "db"), NULL, &err));
+  assert_null(rollback_choose_checkpoint(cache, service(w, "worker"), NULL, &err));
+  assert_true(strstr(err.msg, "web stayed stopped") && strstr(err.msg, latest->id) && strstr(err.msg, chosen(w)->id));
+  assert_ptr_equal(rollback_choose_checkpoint(cache, service(w, "worker"), latest->id, &err), latest);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       SHOP_TEST(the_whole_deploy_waits_and_separate_data_stays_separate),
@@ -355,6 +375,7 @@ int main(void) {
       SHOP_TEST(a_service_that_stays_stopped_for_two_deploys_keeps_the_first_checkpoint),
       SHOP_TEST(a_stopped_worker_does_not_turn_later_deploys_into_retries),
       SHOP_TEST(a_stopped_service_without_a_new_revision_takes_none),
+      SHOP_TEST(a_stopped_service_does_not_set_the_default_for_later_deploys_of_others),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
