@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/rollout/checkpoint_gate.h"
 #include "orca-apiserver/state/deploy_records.h"
 #include "orca-apiserver/state/records.h"
 
@@ -46,9 +47,34 @@ static bool last_rollback_went_past(const struct api_cache *cache, const Model__
   return target < revision->number;
 }
 
+static bool was_deployed_after_restore(const struct api_cache *cache, const Model__Service *service, uint64_t number) {
+  struct api_records all = api_records(cache, API_DEPLOYS);
+
+  for (const Model__Deploy *deploy; (deploy = api_next(&all));) {
+    const Model__DeployedService *entry = deploy_find_service(deploy, service->project, service->name);
+    if (!entry || entry->created_ms != service->created_ms || entry->revision != number || entry->generation < service->restored->attempt)
+      continue;
+    if (!entry->stopped || strcmp(PB_STR(deploy->kind), "deploy") == 0)
+      return true;
+  }
+  return false;
+}
+
+/* If no revision can run on the restored data, as after a volume's rename, a data rollback stops the service and keeps its revision number. */
+static bool was_stopped_by_rollback(const struct api_cache *cache, const Model__Service *service, uint64_t number) {
+  if (!data_restore_discarded(service->restored, number) || service->restored->revision)
+    return false;
+
+  const Model__Rollout *rollout = api_cache_rollout(cache, service->project, service->name);
+  bool has_run_again = !data_restore_is_due(service, rollout) && rollout->stable_revision == number;
+  return !has_run_again && !was_deployed_after_restore(cache, service, number);
+}
+
 bool revision_was_reverted(const struct api_cache *cache, const Model__Service *service, uint64_t number) {
-  if (service->revision <= number)
-    return service->revision < number;
+  if (service->revision < number)
+    return true;
+  if (service->revision == number)
+    return service->stopped && was_stopped_by_rollback(cache, service, number);
 
   const Model__Revision *revision = api_cache_revision(cache, service->project, service->name, number);
   const Model__Revision *current = api_cache_revision(cache, service->project, service->name, service->revision);
@@ -57,5 +83,8 @@ bool revision_was_reverted(const struct api_cache *cache, const Model__Service *
   if (redeploys_earlier_spec(cache, current, number))
     return true;
 
-  return !is_later_build(current, revision) && last_rollback_went_past(cache, revision);
+  if (is_later_build(current, revision))
+    return false;
+
+  return last_rollback_went_past(cache, revision) || was_stopped_by_rollback(cache, service, number);
 }

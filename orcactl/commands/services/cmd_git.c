@@ -29,7 +29,8 @@ static void print_result(const json_t *state) {
 
   view_line("Result", "rolled back");
   json_each(id, rolled_back) {
-    AUTO_FREE char *cause = xasprintf("%s runs an earlier revision until a push changes it, or you run `orcactl git deploy`", json_as_text(id));
+    AUTO_FREE char *cause =
+        xasprintf("%s runs an earlier revision or stays stopped until a push changes it, or you run `orcactl git deploy`", json_as_text(id));
     view_line("Cause", cause);
   }
 }

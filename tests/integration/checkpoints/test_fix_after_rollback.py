@@ -205,3 +205,20 @@ def test_a_push_to_a_stopped_project_is_rolled_back_as_a_whole(image, cluster, t
             await_version(name, "old")
         assert read(cluster, name="web") == "old"
         assert cluster.api("GET", "/api/v1/jobs?project=shop").json()["jobs"][0]["revision"] == 1
+
+
+def test_git_status_reports_a_data_rollback_across_a_volume_rename(image, cluster, repo):
+    def files(volume, value):
+        return {"services/shop/service.toml": service(image, "web", [volume], f'env.VERSION = "{value}"\ndeploy.checkpoint = true')}
+
+    deploy(repo, files("uploads", "old"))
+    cluster.ctl("stop", "shop/web")
+    cluster.ctl("volume", "rename", "shop/uploads", "shop/media")
+    deploy(repo, files("media", "new"))
+
+    cluster.ctl("rollback", "shop/web", "--with-data", "--yes", timeout=120)
+    assert "rolled back" in cluster.ctl("git", "status").stdout
+    assert repo.wait(push(repo, {"README": "unrelated"}))["rolled_back"] == ["shop/web"]
+
+    deploy(repo, files("media", "old"))
+    assert "rolled back" not in cluster.ctl("git", "status").stdout

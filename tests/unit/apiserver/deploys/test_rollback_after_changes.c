@@ -1,6 +1,8 @@
 /* Checkpoints across password rotations, volume renames and drains. */
 #include "tests/unit/apiserver/deploys/checkpoint_world.h"
 
+#include "orca-apiserver/state/checkpoints/reverted_revisions.h"
+
 #define CHILD "{'project':'shop','name':'child','inherit':'web','command':['work']}"
 #define RENAMED_APP SERVICE("web", "'deploy':{'checkpoint':true},'volumes':['uploads:/f'],'env':{'URL':'${secrets.URL}'}")
 
@@ -78,12 +80,61 @@ static void a_drained_node_prevents_the_rollback(void **state) {
   expect_refusal(w, "run `orcactl node undrain n1` first");
 }
 
+/* Stores what the switch does if the checkpoint's revision mounts a renamed volume. */
+static void stop_without_revision(struct world *w) {
+  AUTO_PB Model__Service *web = api_copy_or_new(service(w, "web"), &model__service__descriptor);
+  PB_SET(web, stopped, true);
+  PB_SET(web, generation, web->generation + 1);
+
+  web->restored = pb_new(&model__data_restore__descriptor);
+  PB_SET(web->restored, number, 1);
+  PB_SET(web->restored, attempt, web->generation);
+  PB_SET(web->restored, last_revision, web->last_revision);
+  put(w, KEY_SERVICES "shop/web", &web->base);
+}
+
+static void a_service_left_stopped_counts_as_rolled_back(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+  stop_without_revision(w);
+  assert_true(revision_was_reverted(&w->api.cache, service(w, "web"), 2));
+
+  deploy(w, "", APP("earlier"));
+  assert_true(revision_was_reverted(&w->api.cache, service(w, "web"), 2));
+  assert_false(revision_was_reverted(&w->api.cache, service(w, "web"), 3));
+}
+
+static void starting_the_discarded_revision_ends_its_rollback(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+  stop_without_revision(w);
+
+  call(w, "POST", "/api/v1/services/web/start", 200);
+  assert_false(revision_was_reverted(&w->api.cache, service(w, "web"), 2));
+
+  Model__Rollout completed = *api_cache_rollout(&w->api.cache, "shop", "web");
+  PB_SET(&completed, restored, 1);
+  put(w, KEY_ROLLOUTS "shop/web", &completed.base);
+  call(w, "POST", "/api/v1/services/web/stop", 200);
+  assert_false(revision_was_reverted(&w->api.cache, service(w, "web"), 2));
+}
+
+static void deploying_the_discarded_revision_ends_its_rollback(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+  stop_without_revision(w);
+
+  deploy(w, "", APP("2"));
+  deploy(w, "", APP("3"));
+  assert_false(revision_was_reverted(&w->api.cache, service(w, "web"), 2));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
-      SHOP_TEST(a_password_rotated_with_the_deploy_stays),
-      SHOP_TEST(a_later_rotation_returns_to_that_password),
-      SHOP_TEST(a_renamed_volume_is_copied_under_its_new_name),
-      SHOP_TEST(a_drained_node_prevents_the_rollback),
+      SHOP_TEST(a_password_rotated_with_the_deploy_stays),           SHOP_TEST(a_later_rotation_returns_to_that_password),
+      SHOP_TEST(a_renamed_volume_is_copied_under_its_new_name),      SHOP_TEST(a_drained_node_prevents_the_rollback),
+      SHOP_TEST(a_service_left_stopped_counts_as_rolled_back),       SHOP_TEST(starting_the_discarded_revision_ends_its_rollback),
+      SHOP_TEST(deploying_the_discarded_revision_ends_its_rollback),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
