@@ -1506,6 +1506,7 @@ schemas:
           properties:
             volume: {type: string}
             action: {type: string, enum: [keep, restore, anew, wait, lost, archive, replica]}
+            unverified: {type: boolean}
             database: {type: string}
             member: {type: integer}
             archive: {type: string}

@@ -82,6 +82,7 @@ static void volume_json(const struct api *api, const char *id, const struct reco
   api_json_object(json, NULL);
   api_json_str(json, "volume", id);
   api_json_str(json, "action", recovery_action_name(v->action));
+  api_json_bool(json, "unverified", recovery_is_unverified(v));
   api_json_str(json, "node", v->node);
   api_json_str(json, "backup", backup);
   api_json_time(json, "from", v->backup ? v->backup->ended_ms : 0);

@@ -17,6 +17,7 @@
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
+#define NOT_VERIFIED "was neither restored nor verified, and its driver's storage may be empty: check the data"
 #define NOT_FOUND "no node had it when the cluster was restored"
 
 const char *recovery_action_name(enum recovery_action action) {
@@ -286,6 +287,10 @@ void recovery_plan_fini(struct recovery_plan *plan) {
   api_smap_clear(&plan->volumes, free);
 }
 
+bool recovery_is_unverified(const struct recovery_volume *volume) {
+  return volume->action == RECOVERY_KEEP && volume->record->storage != MODEL__VOLUME_STORAGE__STORAGE_DOCKER;
+}
+
 void recovery_backups(const struct recovery_plan *plan, struct api_smap *ids) {
   char id[BACKUP_ID_MAX];
   for (size_t i = 0; i < plan->volumes.count; i++) {
@@ -412,8 +417,38 @@ bool recovery_delays_backup(const struct api_cache *cache, const struct backup_s
   return false;
 }
 
-static void add_step(Model__Operation *operation, const struct recovery_volume *v) {
-  if (v->action == RECOVERY_ARCHIVE) {
+static const Model__Backup *best_backup_of(const struct api_cache *cache, const struct recovery_volume *v) {
+  struct api_records all = api_records_of_project(cache, API_BACKUPS, v->project);
+  const Model__Backup *best = NULL;
+
+  for (const Model__Backup *b; (b = api_next(&all));) {
+    bool has_volume = names_contain(b->volumes, b->n_volumes, v->name) && strcmp(backup_restore_slot(cache, b), v->slot) == 0;
+    if (has_volume && backup_is_restorable(b) && recovery_prefers(cache, b, best))
+      best = b;
+  }
+  return best;
+}
+
+/* The step specifies a backup, because later ones may be of the empty storage. */
+static void report_unverified(const struct api_cache *cache, Model__Operation *operation, const struct recovery_volume *v) {
+  char volume[VOLUME_ID_MAX], id[BACKUP_ID_MAX];
+  volume_record_id(volume, v->record);
+  Model__OperationStep *step = operation_add_step(operation, RECOVERY_STEP_UNVERIFIED, volume);
+
+  const Model__Backup *backup = best_backup_of(cache, v);
+  if (!backup) {
+    operation_set_step(step, OPERATION(SUCCEEDED), NOT_VERIFIED ". It has no backup");
+    return;
+  }
+
+  backup_id(backup, id);
+  operation_set_step(step, OPERATION(SUCCEEDED), NOT_VERIFIED ". If it is missing, run `orcactl backup restore %s`", id);
+}
+
+static void add_step(const struct api_cache *cache, Model__Operation *operation, const struct recovery_volume *v) {
+  if (recovery_is_unverified(v)) {
+    report_unverified(cache, operation, v);
+  } else if (v->action == RECOVERY_ARCHIVE) {
     AUTO_FREE char *subject = xasprintf("%s/%s", v->database->project, v->database->name);
     operation_add_step(operation, RECOVERY_STEP_DATABASE, subject);
   } else if (v->action == RECOVERY_RESTORE) {
@@ -435,7 +470,7 @@ static void start_operation(struct volume_edit *edit, const struct recovery_plan
   }
 
   for (size_t i = 0; i < plan->volumes.count; i++)
-    add_step(operation, volume_at(plan, i));
+    add_step(edit->cache, operation, volume_at(plan, i));
   operation_put(edit->cache, operation, edit->txn);
 }
 

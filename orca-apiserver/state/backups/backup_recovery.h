@@ -34,6 +34,8 @@ void recovery_plan_fini(struct recovery_plan *plan);
 const char *recovery_host_path(const struct api_cache *cache, const Model__VolumeRecord *record);
 /* Likewise for a writable host path that is mounted but not backed up. */
 const char *recovery_unsaved_host_path(const struct api_cache *cache, const Model__VolumeRecord *record);
+/* Returns whether the plan keeps a driver's storage. Nodes cannot report its contents, so it may be empty. */
+bool recovery_is_unverified(const struct recovery_volume *volume);
 /* Adds the ids of the backups that the plan restores, as keys. */
 void recovery_backups(const struct recovery_plan *plan, struct api_smap *ids);
 /* Adds newer data that the plan leaves out, as PROJECT/NAME[@SLOT] → the newest such Model__Backup: incomplete backups of a volume that gets an older
@@ -48,11 +50,12 @@ bool recovery_has_failed(const struct api_cache *cache, const Model__Backup *bac
 void recovery_release(struct volume_edit *edit, const struct recovery_plan *plan);
 
 /* Kinds of the operation's steps. */
-#define RECOVERY_STEP_VOLUMES "volumes"   /* subject: a backup's ID; items: its volumes to restore */
-#define RECOVERY_STEP_DATABASE "database" /* subject: PROJECT/NAME */
-#define RECOVERY_STEP_SERVICE "service"   /* likewise */
-#define RECOVERY_STEP_ROLLBACK "rollback" /* likewise; reports a service or job that a data rollback leaves stopped */
-#define RECOVERY_STEP_MISMATCH "mismatch" /* subject: the ID of a restored backup that may not match the deployed revisions */
+#define RECOVERY_STEP_VOLUMES "volumes"       /* subject: a backup's ID; items: its volumes to restore */
+#define RECOVERY_STEP_DATABASE "database"     /* subject: PROJECT/NAME */
+#define RECOVERY_STEP_SERVICE "service"       /* likewise */
+#define RECOVERY_STEP_ROLLBACK "rollback"     /* likewise; reports a service or job that a data rollback leaves stopped */
+#define RECOVERY_STEP_UNVERIFIED "unverified" /* subject: a volume whose driver's storage was kept without a check */
+#define RECOVERY_STEP_MISMATCH "mismatch"     /* subject: the ID of a restored backup that may not match the deployed revisions */
 
 /* Returns whether the cluster is on hold, or a recovery is running or has failed to restore data. Automatic deploys wait, so that no migration meets
  * partly restored data. */

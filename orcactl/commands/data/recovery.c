@@ -93,7 +93,9 @@ static int report_lost_paths(struct ctl *ctl, const char *local_node, struct err
 static void volume_row(struct table *t, const json_t *v) {
   const char *action = json_text(v, "action"), *node = json_text(v, "node"), *volume = json_text(v, "volume"), *from = json_text(v, "from");
   table_cell(t, TABLE_PLAIN, volume);
-  if (strcmp(action, "keep") == 0)
+  if (json_flag(v, "unverified"))
+    table_cellf(t, TABLE_YELLOW, "NOT verified: its driver's storage%s%s is used as it is, and may be empty", *node ? " on " : "", node);
+  else if (strcmp(action, "keep") == 0)
     table_cellf(t, TABLE_GREEN, "kept%s%s", *node ? " on " : "", node);
   else if (strcmp(action, "restore") == 0)
     table_cellf(t, *json_text(v, "incomplete") ? TABLE_YELLOW : TABLE_PLAIN, "restored from %s, taken %.10s %.8s UTC (%s)%s%s",
@@ -116,8 +118,8 @@ static void print_state_age(const json_t *plan) {
   const char *saved = json_text(plan, "state_saved");
   if (strlen(saved) > 11)
     view_say(stdout, "The cluster's state is from %.10s %.8s UTC (%s). Repeat any later deploys and secret changes.", saved, saved + 11, WHEN(saved));
-  view_say(stdout, "After the restore, the infra repository and application repositories deploy their newest commit, including its release "
-                   "command. Revert any bad commit first.");
+  view_say(stdout, "After the restore, the infra repository and application repositories deploy any commit that is newer than the state, "
+                   "including its release command. Revert any bad commit first.");
 }
 
 static void print_images(const json_t *plan) {
@@ -271,6 +273,7 @@ static int report_blocked(struct ctl *ctl, const json_t *operation) {
 
   int rc = CTL_OK;
   print_warnings(operation, "mismatch");
+  print_warnings(operation, "unverified");
   view_say(stderr, "The recovery is NOT finished. These steps remain:");
   json_each(step, json_object_get(operation, "steps")) {
     const char *state = json_text(step, "state");
@@ -295,8 +298,10 @@ static int report_success(struct ctl *ctl, const char *id) {
 
   bool has_stopped = print_warnings(operation, "rollback");
   bool has_mismatch = print_warnings(operation, "mismatch");
-  ctl_say(ctl, "The cluster is running, and all %s are ready%s.\n", has_stopped ? "other services" : "services",
-          has_mismatch ? ", but some data may not match the deployed code: see the warnings" : "");
+  bool has_unverified = print_warnings(operation, "unverified");
+  ctl_say(ctl, "The cluster is running, and all %s are ready%s.%s\n", has_stopped ? "other services" : "services",
+          has_mismatch ? ", but some data may not match the deployed code: see the warnings" : "",
+          has_unverified ? " Some volumes were NOT verified and may be empty: see the warnings." : "");
   return CTL_OK;
 }
 
@@ -315,8 +320,10 @@ static int follow(struct ctl *ctl, const json_t *state) {
 
   AUTO_JSON json_t *operation = NULL;
   struct err err;
-  if (operation_get(ctl, id, &operation, &err) == 0) /* otherwise the connection error was already reported */
+  if (operation_get(ctl, id, &operation, &err) == 0) { /* otherwise the connection error was already reported */
     print_warnings(operation, "mismatch");
+    print_warnings(operation, "unverified");
+  }
 
   view_say(stderr, "Some steps did not finish. Fix the errors, then run `orcactl operations retry %s`.", id);
   return rc;

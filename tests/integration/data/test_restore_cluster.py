@@ -599,3 +599,25 @@ def test_nothing_starts_on_unrestored_host_paths_and_driver_volumes(cluster):
         path.write_bytes(content)
     c.ctl("operations", "retry", operation(c)["id"], timeout=200)
     assert [read(c, name=name) for name in names] == ["linked", "pinned", "driver", "anew"]
+
+
+@pytest.mark.long
+def test_the_empty_storage_of_a_driver_is_reported_as_unverified(cluster):
+    c = cluster
+    (c.dir / "driver").mkdir()
+    volume = f'{{ source = "bound", target = "/data", options = {{ type = "none", o = "bind", device = "{c.dir}/driver" }} }}'
+    deploy(c, settings(local(c.dir / "disk")) + f'[policy]\nallow_host_paths = ["{c.dir}"]\n',
+           service(IMAGE, "db", []).replace("volumes = []", f"volumes = [{volume}]"))
+    write(c, "precious")
+    c.ctl("backup", "create", "shop/db", timeout=120)
+    key = c.ctl("backup", "key", timeout=120).stdout.split()[0]
+    lose_master(c)
+    (c.dir / "driver/words").unlink()
+    return_held(c, key)
+
+    done = c.ctl("backup", "restore", "--all", "--yes", timeout=200)  # unlike restore-cluster, it inspects no directory
+    assert "kept on" not in done.stdout and "Some volumes were NOT verified" in done.stdout, done.stdout
+    assert "`orcactl backup restore shop.db.1`" in " ".join(done.stderr.split())
+
+    c.ctl("backup", "restore", "shop.db.1", "--yes", timeout=120)
+    assert read(c) == "precious"

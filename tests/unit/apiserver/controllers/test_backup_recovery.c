@@ -9,6 +9,7 @@
 #include "orca-apiserver/state/backups/backup_records.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/backups/backup_restore.h"
+#include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
 
@@ -268,6 +269,25 @@ static void test_the_plan_names_newer_data_that_it_leaves_out(void **state) {
   world_free(w);
 }
 
+static void test_kept_storage_of_a_driver_is_reported_as_unverified(void **state) {
+  (void)state;
+  const Model__VolumeStorage kinds[] = {MODEL__VOLUME_STORAGE__STORAGE_DOCKER, MODEL__VOLUME_STORAGE__STORAGE_DRIVER,
+                                        MODEL__VOLUME_STORAGE__STORAGE_SHARED};
+
+  for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+    struct world *w = held(true);
+    Model__VolumeRecord record = *volume_get(&w->api.cache, "shop", "data", "", NULL);
+    PB_SET(&record, storage, kinds[i]);
+    put(w, KEY_VOLUMES "shop/data", &record.base);
+    expect_plan_and_release(w, "shop/data keep 0; ");
+
+    const Model__OperationStep *step = operation_find_step(recovery_unfinished(&w->api.cache), RECOVERY_STEP_UNVERIFIED, "shop/data");
+    assert_int_equal(step != NULL, kinds[i] != MODEL__VOLUME_STORAGE__STORAGE_DOCKER);
+    assert_true(!step || strstr(step->detail, "`orcactl backup restore shop.db.2`"));
+    world_free(w);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_missing_image_volume_does_not_favor_an_older_backup),
@@ -281,6 +301,7 @@ int main(void) {
       cmocka_unit_test(test_no_backup_is_made_while_the_cluster_is_held),
       cmocka_unit_test(test_a_node_that_claims_a_volume_does_not_get_its_backup),
       cmocka_unit_test(test_a_master_that_does_not_lead_reads_progress_from_the_records),
+      cmocka_unit_test(test_kept_storage_of_a_driver_is_reported_as_unverified),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
