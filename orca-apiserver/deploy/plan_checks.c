@@ -251,9 +251,6 @@ void plan_check_databases(const struct api_cache *cache, const struct api_plan *
       changes[count++] = (struct database_change){item->project, item->name, item->service, spec};
   }
 
-  struct err err;
-  for (size_t i = 0; i < count; i++)
-    if (database_conflicts_check(cache, changes, count, i, &err) < 0)
-      spec_fault_add(faults, "", 0, 0, "services", "%s/%s: %s", changes[i].project, changes[i].name, err.msg);
+  database_conflicts_check(cache, changes, count, faults);
   free(changes);
 }

@@ -8,9 +8,9 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/embed.h"
+#include "common/spec/engines/data_mount.h"
 #include "common/spec/engines/template_hooks.h"
 #include "common/spec/pairs.h"
-#include "common/spec/postgres_version.h"
 
 #define BACKUP_SECTION "# ---- backups ----"
 #define PREVIEW_SECTION "# ---- previews ----"
@@ -217,42 +217,17 @@ bool engine_dump_conflict(const struct engine *engine, const Model__ServiceSpec 
   return false;
 }
 
-static bool covers(const char *target, const char *directory) {
-  return postgres_path_is_within(directory, target) || fnmatch(directory, target, FNM_PATHNAME) == 0;
-}
-
-/* Returns whether anything is mounted at or above the directory. *ret is NULL if the innermost mount is not a named volume. */
-static bool find_mount(const Model__ServiceSpec *spec, const char *directory, const Model__Volume **ret) {
-  size_t depth = 0;
-  for (size_t i = 0; i < spec->n_volumes; i++) {
-    const char *target = PB_STR(spec->volumes[i]->target);
-    if (covers(target, directory) && strlen(target) > depth) {
-      depth = strlen(target);
-      *ret = spec->volumes[i];
-    }
-  }
-
-  for (size_t i = 0; i < spec->n_mounts; i++) {
-    const char *target = PB_STR(spec->mounts[i]->target);
-    if (covers(target, directory) && strlen(target) > depth) {
-      *ret = NULL;
-      return true;
-    }
-  }
-  return depth > 0;
-}
-
 const Model__Volume *engine_data_volume(const struct engine *engine, const Model__ServiceSpec *spec) {
-  const Model__Volume *volume = NULL;
+  struct data_mount mount;
   char word[ENGINE_WORD_MAX];
 
   const char *name = property(engine, "data_variable");
   if (next_word(&name, word) && *spec_env(spec, word))
-    return find_mount(spec, spec_env(spec, word), &volume) ? volume : NULL;
+    return data_mount_find(spec, spec_env(spec, word), &mount) ? mount.volume : NULL;
 
   for (const char *directories = property(engine, "data_directories"); next_word(&directories, word);)
-    if (find_mount(spec, word, &volume))
-      return volume;
+    if (data_mount_find(spec, word, &mount))
+      return mount.volume;
   return NULL;
 }
 

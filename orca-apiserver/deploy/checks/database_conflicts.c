@@ -3,9 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/spec/engines/data_directory.h"
 #include "common/spec/sandbox_name.h"
-#include "orca-apiserver/deploy/checks/data_directory.h"
 #include "orca-apiserver/state/dependencies/exited_servers.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/route_claims.h"
@@ -14,14 +16,89 @@
 
 #define CORRUPTS "two database servers would corrupt the data in %.100s: "
 
-struct claim {
-  const struct api_cache *cache;
+/* The possible users of one data directory. Each map's key is PROJECT/NAME, and its values are borrowed. */
+struct users {
+  struct api_smap changed;  /* struct database_change */
+  struct api_smap deployed; /* Model__Service */
+  struct api_smap deleted;  /* Model__Removed */
+};
+
+/* The changes that are stored together. The maps are filled on first use, because most requests add no database. */
+struct batch {
   const struct database_change *changes;
   size_t count;
+  struct api_smap by_name;      /* PROJECT/NAME → struct database_change */
+  struct api_smap by_directory; /* data_directory.id → struct users, owned */
+};
+
+struct claim {
+  const struct api_cache *cache;
+  struct batch *batch;
   const Model__Service *service;
   struct data_directory directory;
   bool is_new; /* the service did not have this directory before */
 };
+
+/* ---- the index ---- */
+
+static void add_by_name(struct api_smap *map, const char *project, const char *name, const void *value) {
+  char id[SERVICE_ID_MAX];
+  *api_smap_slot(map, service_id(id, project, name)) = (void *)(uintptr_t)value;
+}
+
+/* Returns NULL if the spec has no data directory. */
+static struct users *users_of(struct batch *batch, const Model__ServiceSpec *spec) {
+  struct data_directory directory;
+  if (!data_directory_find(spec, &directory))
+    return NULL;
+
+  AUTO_FREE char *id = directory.id;
+  return api_smap_record(&batch->by_directory, id, sizeof(struct users));
+}
+
+static void index_deployed(struct batch *batch, const Model__Service *service, const Model__ServiceSpec *spec) {
+  struct users *users = users_of(batch, spec);
+  if (users && !project_is_sandbox(service->project))
+    add_by_name(&users->deployed, service->project, service->name, service);
+}
+
+static void index_users(const struct api_cache *cache, struct batch *batch) {
+  for (size_t i = 0; i < batch->count; i++) {
+    const struct database_change *change = &batch->changes[i];
+    struct users *users = change->service ? users_of(batch, change->spec) : NULL;
+    add_by_name(&batch->by_name, change->project, change->name, change);
+    if (users)
+      add_by_name(&users->changed, change->project, change->name, change);
+  }
+
+  struct api_records all = api_records(cache, API_SERVICES);
+  for (const Model__Service *service; (service = api_next(&all));) {
+    index_deployed(batch, service, api_service_spec(cache, service));
+    index_deployed(batch, service, completed_spec(cache, service));
+  }
+
+  all = api_records(cache, API_REMOVED);
+  for (const Model__Removed *removed; (removed = api_next(&all));) {
+    struct users *users = removed->service && removed->revision ? users_of(batch, removed->revision->spec) : NULL;
+    if (users)
+      add_by_name(&users->deleted, removed->service->project, removed->service->name, removed);
+  }
+}
+
+static void free_users(void *value) {
+  struct users *users = value;
+  api_smap_clear(&users->changed, NULL);
+  api_smap_clear(&users->deployed, NULL);
+  api_smap_clear(&users->deleted, NULL);
+  free(users);
+}
+
+static void batch_fini(struct batch *batch) {
+  api_smap_clear(&batch->by_name, NULL);
+  api_smap_clear(&batch->by_directory, free_users);
+}
+
+/* ---- checks ---- */
 
 /* Returns "" unless the directory is a host path of one known node. */
 static const char *host_of(const struct api_cache *cache, const struct data_directory *directory) {
@@ -79,7 +156,7 @@ static bool has_instance(const struct claim *claim, const Model__Service *servic
   return api_next(&all) != NULL;
 }
 
-/* Agents wait for the containers of a deleted service, but only on local named volumes. */
+/* Agents of all releases wait for the containers of a deleted service, but only on local named volumes. */
 static bool agent_waits(const struct claim *claim) {
   return !claim->directory.is_host_path && !claim->directory.is_shared;
 }
@@ -95,10 +172,8 @@ static int refuse(const struct claim *claim, const Model__Service *other, const 
 }
 
 static const struct database_change *change_of(const struct claim *claim, const Model__Service *service) {
-  for (size_t i = 0; i < claim->count; i++)
-    if (is_named(service, claim->changes[i].project, claim->changes[i].name))
-      return &claim->changes[i];
-  return NULL;
+  char id[SERVICE_ID_MAX];
+  return api_smap_get(&claim->batch->by_name, service_id(id, service->project, service->name));
 }
 
 /* The last completed revision counts, because it may still run, and a failed rollout returns to it. */
@@ -122,11 +197,11 @@ static int check_deployed(const struct claim *claim, const Model__Service *other
   return refuse(claim, other, "already uses it. First remove that service with `orcactl rm --purge`; the data is kept", err);
 }
 
-static int check_deleted(const struct claim *claim, struct err *err) {
-  struct api_records all = api_records(claim->cache, API_REMOVED);
-  for (const Model__Removed *removed; (removed = api_next(&all));) {
+static int check_deleted(const struct claim *claim, const struct users *users, struct err *err) {
+  for (size_t i = 0; i < users->deleted.count; i++) {
+    const Model__Removed *removed = users->deleted.list[i].value;
     const Model__Service *other = removed->service;
-    if (!other || !removed->revision || is_named(claim->service, other->project, other->name))
+    if (is_named(claim->service, other->project, other->name))
       continue;
 
     bool is_stopping = !api_cache_service(claim->cache, other->project, other->name, NULL) && has_instance(claim, other);
@@ -137,17 +212,23 @@ static int check_deleted(const struct claim *claim, struct err *err) {
 }
 
 static int check_others(const struct claim *claim, struct err *err) {
-  for (size_t i = 0; i < claim->count; i++) {
-    const Model__Service *other = claim->changes[i].service;
-    if (other && other != claim->service && (claim->is_new || is_started(other)) && uses_directory(claim, claim->changes[i].spec))
+  if (!claim->batch->by_name.count)
+    index_users(claim->cache, claim->batch);
+
+  const struct users *users = api_smap_get(&claim->batch->by_directory, claim->directory.id);
+  for (size_t i = 0; i < users->changed.count; i++) {
+    const struct database_change *change = users->changed.list[i].value;
+    const Model__Service *other = change->service;
+    if (other != claim->service && (claim->is_new || is_started(other)) && uses_directory(claim, change->spec))
       return refuse(claim, other, "would use it too. Give each server its own volume or subpath", err);
   }
 
-  struct api_records all = api_records(claim->cache, API_SERVICES);
-  for (const Model__Service *other; (other = api_next(&all));)
-    if (!is_named(claim->service, other->project, other->name) && !project_is_sandbox(other->project) && check_deployed(claim, other, err) < 0)
+  for (size_t i = 0; i < users->deployed.count; i++) {
+    const Model__Service *other = users->deployed.list[i].value;
+    if (!is_named(claim->service, other->project, other->name) && check_deployed(claim, other, err) < 0)
       return -1;
-  return agent_waits(claim) ? 0 : check_deleted(claim, err);
+  }
+  return agent_waits(claim) ? 0 : check_deleted(claim, users, err);
 }
 
 static int check_claim(struct claim *claim, struct err *err) {
@@ -165,9 +246,9 @@ static int check_claim(struct claim *claim, struct err *err) {
   return was_down && is_started(service) ? check_others(claim, err) : 0;
 }
 
-int database_conflicts_check(const struct api_cache *cache, const struct database_change *changes, size_t count, size_t index, struct err *err) {
-  struct claim claim = {.cache = cache, .changes = changes, .count = count, .service = changes[index].service};
-  if (!claim.service || !data_directory_find(changes[index].spec, &claim.directory))
+static int check_change(const struct api_cache *cache, struct batch *batch, const struct database_change *change, struct err *err) {
+  struct claim claim = {.cache = cache, .batch = batch, .service = change->service};
+  if (!claim.service || !data_directory_find(change->spec, &claim.directory))
     return 0;
 
   int rc = check_claim(&claim, err);
@@ -175,6 +256,16 @@ int database_conflicts_check(const struct api_cache *cache, const struct databas
   return rc;
 }
 
+void database_conflicts_check(const struct api_cache *cache, const struct database_change *changes, size_t count, struct spec_faults *faults) {
+  AUTO(batch_fini) struct batch batch = {.changes = changes, .count = count};
+  struct err err;
+  for (size_t i = 0; i < count; i++)
+    if (check_change(cache, &batch, &changes[i], &err) < 0)
+      spec_fault_add(faults, "", 0, 0, "services", "%s/%s: %s", changes[i].project, changes[i].name, err.msg);
+}
+
 int database_conflicts_check_service(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *spec, struct err *err) {
-  return database_conflicts_check(cache, &(struct database_change){service->project, service->name, service, spec}, 1, 0, err);
+  const struct database_change change = {service->project, service->name, service, spec};
+  AUTO(batch_fini) struct batch batch = {.changes = &change, .count = 1};
+  return check_change(cache, &batch, &change, err);
 }

@@ -6,6 +6,7 @@
 #define ORCA_APISERVER_DEPLOY_DATABASE_CONFLICTS_H
 
 #include "common/err.h"
+#include "common/spec/spec.h"
 #include "orca-apiserver/state/cache.h"
 
 struct database_change {
@@ -14,8 +15,8 @@ struct database_change {
   const Model__ServiceSpec *spec; /* likewise */
 };
 
-/* Checks one of the changes that are stored together. Errors name no service of another project. */
-int database_conflicts_check(const struct api_cache *cache, const struct database_change *changes, size_t count, size_t index, struct err *err);
+/* Checks changes that are stored together. Errors name no service of another project. */
+void database_conflicts_check(const struct api_cache *cache, const struct database_change *changes, size_t count, struct spec_faults *faults);
 int database_conflicts_check_service(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *spec, struct err *err);
 
 #endif

@@ -1,5 +1,8 @@
 /* No request adds a second database server to a data directory. */
+#include <time.h>
+
 #include "common/alloc.h"
+#include "orca-apiserver/deploy/plan_checks.h"
 #include "tests/unit/apiserver/deploys/checkpoint_world.h"
 
 #define DATA "/var/lib/postgresql/data"
@@ -106,6 +109,33 @@ static void an_existing_conflict_can_be_repaired(void **state) {
   deploy(w, "", DB "," SERVER("pg", ON("other")));
 }
 
+static void the_largest_deploy_is_checked_quickly(void **state) {
+  enum { COUNT = 10000 };
+  struct world *w = *state;
+  deploy(w, "", DB);
+
+  struct api_plan plan = {.items = xcalloc(COUNT, sizeof *plan.items), .count = COUNT};
+  for (unsigned i = 0; i < COUNT; i++) {
+    struct api_plan_item *item = &plan.items[i];
+    *item = (struct api_plan_item){.change = API_CHANGE_CREATE, .project = "shop"};
+    snprintf(item->name, sizeof item->name, "db%u", i);
+    item->service = api_copy_or_new(api_cache_service(&w->api.cache, "shop", "db", NULL), &model__service__descriptor);
+    item->revision = api_copy_or_new(api_cache_revision(&w->api.cache, "shop", "db", 1), &model__revision__descriptor);
+    api_set_text(&item->service->name, item->name);
+    api_set_text(&item->revision->spec->volumes[0]->source, i ? item->name : "data");
+  }
+
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  clock_t start = clock();
+  plan_check_databases(&w->api.cache, &plan, &faults);
+  long cpu_ms = (clock() - start) * 1000 / CLOCKS_PER_SEC;
+  api_plan_free(&plan);
+
+  print_message("%d databases: %ld ms\n", COUNT, cpu_ms);
+  assert_int_equal(faults.count, 1);
+  assert_in_range(cpu_ms, 0, 10000);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(a_rename_requires_prune),
@@ -114,6 +144,7 @@ int main(void) {
       TEST(a_directory_is_free_only_after_the_rollout),
       TEST(a_host_path_is_free_only_after_the_server_has_exited),
       TEST(an_existing_conflict_can_be_repaired),
+      TEST(the_largest_deploy_is_checked_quickly),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

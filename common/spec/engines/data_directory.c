@@ -1,21 +1,16 @@
-#include "orca-apiserver/deploy/checks/data_directory.h"
+#include "common/spec/engines/data_directory.h"
 
-#include <fnmatch.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/spec/engines/data_mount.h"
 #include "common/spec/engines/engine.h"
 #include "common/spec/pairs.h"
 #include "common/spec/postgres_version.h"
 
 #define SEPARATORS " \t\n\"';="
-
-struct data_mount {
-  const char *source, *subpath, *target;
-  bool is_host_path, is_shared, is_writable;
-};
 
 /* Returns the option's last value, or NULL. An argument may be a shell script. The caller frees the result. */
 static char *option_value(const Model__ServiceSpec *spec, const char *option) {
@@ -52,28 +47,6 @@ static char *configured_directory(const struct engine *engine, const Model__Serv
   return NULL;
 }
 
-static struct data_mount mount_at(const Model__ServiceSpec *spec, size_t index) {
-  if (index < spec->n_volumes) {
-    const Model__Volume *v = spec->volumes[index];
-    return (struct data_mount){PB_STR(v->source), PB_STR(v->subpath), PB_STR(v->target), false, v->shared, !v->read_only};
-  }
-
-  const Model__Mount *m = spec->mounts[index - spec->n_volumes];
-  return (struct data_mount){PB_STR(m->source), "", PB_STR(m->target), true, m->shared, !m->read_only && *PB_STR(m->source) == '/'};
-}
-
-/* Finds the innermost mount that contains the directory, which may be a pattern. */
-static bool find_mount(const Model__ServiceSpec *spec, const char *directory, struct data_mount *ret) {
-  *ret = (struct data_mount){.source = "", .subpath = "", .target = ""};
-  for (size_t i = 0; i < spec->n_volumes + spec->n_mounts; i++) {
-    struct data_mount mount = mount_at(spec, i);
-    bool covers = postgres_path_is_within(directory, mount.target) || fnmatch(directory, mount.target, FNM_PATHNAME) == 0;
-    if (covers && strlen(mount.target) > strlen(ret->target))
-      *ret = mount;
-  }
-  return *ret->target != 0;
-}
-
 static void collapse_slashes(char *path) {
   char *end = path;
   for (; *path; path++)
@@ -102,9 +75,9 @@ bool data_directory_find(const Model__ServiceSpec *spec, struct data_directory *
   struct data_mount mount;
   char standard[ENGINE_WORD_MAX];
   AUTO_FREE char *configured = configured_directory(engine, spec);
-  bool found = configured && find_mount(spec, configured, &mount);
+  bool found = configured && data_mount_find(spec, configured, &mount);
   for (size_t i = 0; !configured && !found && engine_property_word(engine, "data_directories", i, standard); i++)
-    found = find_mount(spec, standard, &mount);
+    found = data_mount_find(spec, standard, &mount);
   if (!found || !mount.is_writable)
     return false;
 

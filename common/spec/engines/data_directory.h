@@ -1,6 +1,6 @@
 /* Locates the data directory of a database server in a volume or on the host. Threads: pure functions. */
-#ifndef ORCA_APISERVER_DEPLOY_DATA_DIRECTORY_H
-#define ORCA_APISERVER_DEPLOY_DATA_DIRECTORY_H
+#ifndef ORCA_COMMON_SPEC_ENGINES_DATA_DIRECTORY_H
+#define ORCA_COMMON_SPEC_ENGINES_DATA_DIRECTORY_H
 
 #include <stdbool.h>
 
