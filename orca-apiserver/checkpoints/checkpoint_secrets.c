@@ -6,7 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/spec/engines/engine.h"
-#include "common/spec/pairs.h"
+#include "common/spec/engines/server_spec.h"
 #include "common/spec/postgres_version.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/checkpoints/deleted_services.h"
@@ -100,18 +100,6 @@ void checkpoint_secrets_record(const struct api_cache *cache, Model__Checkpoint 
 
 /* ---- restoring ---- */
 
-static bool names_password(const char *name) {
-  return strcasestr(name, "PASS") || strcasestr(name, "PWD");
-}
-
-static bool uses_as_password(const Model__ServiceSpec *spec, const char *name) {
-  AUTO_FREE char *reference = xasprintf("${secrets.%s}", name);
-  for (size_t i = 0; i < spec->n_env; i++)
-    if (names_password(PB_STR(spec->env[i]->key)) && strstr(PB_STR(spec->env[i]->value), reference))
-      return true;
-  return names_password(name) && secrets_uses(spec, name);
-}
-
 /* Returns the spec with which the service would mount restored data, or NULL. */
 static const Model__ServiceSpec *holder_spec(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const char *name) {
   const Model__CheckpointMember *member = checkpoint_member(cache, checkpoint, name);
@@ -129,7 +117,7 @@ static bool is_database_password(const struct api_cache *cache, const Model__Che
   struct spec_walk walk = specs_of_project(cache, checkpoint->project);
   while (next_spec(&walk)) {
     const Model__ServiceSpec *spec = holder_spec(cache, checkpoint, walk.name);
-    if (spec && (engine_of_service(spec) || postgres_has_members(spec)) && uses_as_password(spec, name))
+    if (spec && (engine_of_service(spec) || postgres_has_members(spec)) && spec_uses_as_password(spec, name))
       return true;
   }
   return false;
@@ -194,12 +182,10 @@ static const char *why_it_stays(const struct secret_edit *edit, const Model__Che
   return has_other_user(cache, checkpoint, secret->name) ? "a service or job outside the checkpoint uses it" : NULL;
 }
 
-/* pgBackRest's passphrase is not a login, and cannot be changed in the database. */
 static bool is_archive_secret(const struct api_cache *cache, const Model__Checkpoint *checkpoint, const char *name) {
-  AUTO_FREE char *reference = xasprintf("${secrets.%s}", name);
   for (size_t i = 0; i < checkpoint->n_members; i++) {
     const Model__ServiceSpec *spec = holder_spec(cache, checkpoint, checkpoint->members[i]->name);
-    if (spec && strstr(PB_STR(pairs_value(spec->env, spec->n_env, "PGBACKREST_REPO1_CIPHER_PASS")), reference))
+    if (spec && spec_uses_as_archive_passphrase(spec, name))
       return true;
   }
   return false;

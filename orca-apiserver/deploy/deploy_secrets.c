@@ -8,6 +8,7 @@
 #include "common/compose/generated.h"
 #include "common/json.h"
 #include "common/spec/engines/connection.h"
+#include "common/spec/engines/server_spec.h"
 #include "common/spec/import/secret_hints.h"
 #include "orca-apiserver/access/former_secrets.h"
 #include "orca-apiserver/access/secret_history.h"
@@ -81,27 +82,12 @@ static void add_note(struct spec_set *set, const char *project, const char *name
   add_note_once(set, project, key, meaning, advice);
 }
 
-static int stop_at_file(void *wanted, const char *name, bool file) {
-  return file && strcmp(name, *(const char **)wanted) == 0 ? -1 : 0;
-}
-
-static bool uses_as_password(const Model__ServiceSpec *spec, const char *name) {
-  AUTO_FREE char *reference = xasprintf("${secrets.%s}", name);
-  for (size_t i = 0; i < spec->n_env; i++) {
-    const char *variable = PB_STR(spec->env[i]->key);
-    if (strstr(variable, "PASSWORD") && strstr(PB_STR(spec->env[i]->value), reference))
-      return true;
-    if (strstr(variable, "PASSWORD_FILE") && spec_secret_names(spec, stop_at_file, (void *)&name) < 0)
-      return true;
-  }
-  return false;
-}
-
 void deploy_secrets_note_databases(const struct api_cache *cache, struct spec_set *set, const char *project, const char *name) {
   struct api_records all = api_records_of_project(cache, API_SERVICES, project);
   for (const Model__Service *service; (service = api_next(&all));) {
     const Model__ServiceSpec *spec = api_service_spec(cache, service);
-    if (!spec || !uses_as_password(spec, name) || !connection_password_is_stored(connection_engine(spec)))
+    if (!spec || !spec_uses_as_password(spec, name) || spec_uses_as_archive_passphrase(spec, name) ||
+        !connection_password_is_stored(connection_engine(spec)))
       continue;
 
     AUTO_FREE char *key = xasprintf("database %s/%s, secret %s", project, service->name, name);

@@ -73,6 +73,9 @@ static void only_a_stored_password_gets_a_warning(void **state) {
   (void)state;
   assert_true(warns_of_password(DB("postgres:16", ",'env':{'POSTGRES_PASSWORD':'${secrets.PW}'}")));
   assert_true(warns_of_password(DB("mysql:8", ",'env':{'MYSQL_ROOT_PASSWORD_FILE':'/run/secrets/PW'},'secret_files':['PW']")));
+  assert_true(warns_of_password(DB("postgis:16", ",'env':{'POSTGRES_PASS':'${secrets.PW}'}")));
+  assert_false(warns_of_password(DB("mysql:8", ",'env':{'MYSQL_ROOT_PASSWORD_FILE':'/run/secrets/ROOT'},'secret_files':['ROOT','PW']")));
+  assert_false(warns_of_password(DB("postgres:16", ",'env':{'PGBACKREST_REPO1_CIPHER_PASS':'${secrets.PW}'}")));
   assert_false(warns_of_password(DB("postgres:16", ",'env':{'POSTGRES_PASSWORD':'${secrets.PW2}','TOKEN':'${secrets.PW}'}")));
   assert_false(warns_of_password(DB("postgres:16", ",'command':['psql'],'env':{'PGPASSWORD':'${secrets.PW}'}")));
   assert_false(warns_of_password(DB("redis:7", ",'env':{'REDIS_PASSWORD':'${secrets.PW}'}")));
