@@ -5,6 +5,7 @@
 
 #include "common/bus/pb.h"
 #include "common/mutant.h"
+#include "common/spec/engines/server_spec.h"
 #include "common/spec/job_outcome.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
@@ -62,6 +63,15 @@ static uint32_t needed_instances(const struct sched_service *service, bool clien
   return needs_count(service->record);
 }
 
+/* Earlier releases recorded an exited database server as completed. */
+static bool has_done_its_work(const struct sched_instance *instance) {
+  if (!sched_instance_has_completed(instance))
+    return false;
+
+  const struct sched_revision *revision = sched_service_revision(instance->service, instance->record->revision);
+  return !revision || !spec_is_server(revision->spec);
+}
+
 /* only_new: instances that a rollout is about to stop do not count. A job's run would not survive the gap, and a client's new revision must not
  * overtake a rollout that still waits to stop them. */
 static bool is_ready(const struct sched_service *service, uint32_t needed, bool only_new) {
@@ -69,8 +79,7 @@ static bool is_ready(const struct sched_service *service, uint32_t needed, bool 
   for (size_t i = 0; i < service->instance_count; i++) {
     const struct sched_instance *instance = service->instances[i];
     const Model__InstanceStatus *status = sched_instance_status(instance);
-    ready +=
-        is_replica(instance) && ((status && status->ready) || sched_instance_has_completed(instance)) && !(only_new && is_about_to_stop(instance));
+    ready += is_replica(instance) && ((status && status->ready) || has_done_its_work(instance)) && !(only_new && is_about_to_stop(instance));
   }
   return ready >= (needed ? needed : 1);
 }

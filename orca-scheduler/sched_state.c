@@ -9,6 +9,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/engines/server_spec.h"
 #include "common/spec/node_faults.h"
 #include "common/cron/zone.h"
 #include "common/spec/spec.h"
@@ -417,7 +418,7 @@ bool sched_instance_has_completed(const struct sched_instance *instance) {
   const Model__InstanceStatus *status = sched_instance_status(instance);
   if (!status || !status->completed)
     return instance->record && instance->record->completed;
-  return instance->record->completed || (instance->counted_as && !spec_serves(instance->counted_as->spec) && !instance->record->loading);
+  return instance->record->completed || (instance->counted_as && !spec_is_server(instance->counted_as->spec) && !instance->record->loading);
 }
 
 struct sched_instance *sched_state_add(struct sched_state *state, struct sched_service *service, uint64_t number, Model__Instance *record) {

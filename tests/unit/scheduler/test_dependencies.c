@@ -230,6 +230,21 @@ static void a_completed_one_does_not_run_again(void **state) {
   assert_int_equal(placed(r, "seed"), 2);
 }
 
+static void an_exited_database_is_not_ready(void **state) {
+  struct rig *r = *state;
+  deploy(r, "service", "db", 1, 1, "restart = \"never\"\nbackup = { engine = \"postgres\" }");
+  report(r, "db", ended(0, true));
+  deploy(r, "service", "app", 1, 1, "depends_on = [\"db\"]");
+  assert_false(placed(r, "app"));
+  assert_int_equal(state_after(r, "db", 0), STATE(FAILED));
+
+  Model__Instance of_earlier_release = *rig_instance(r, "db", 1)->record;
+  PB_SET(&of_earlier_release, completed, true);
+  rig_put(r, "/instances/shop/db/0000000001", &of_earlier_release.base);
+  deploy(r, "service", "web", 1, 1, "depends_on = [\"db\"]");
+  assert_false(placed(r, "web"));
+}
+
 static void a_late_report_of_completion_cancels_the_replacement(void **state) {
   struct rig *r = *state;
   deploy(r, "service", "seed", 1, 1, "restart = \"never\"");
@@ -343,6 +358,7 @@ int main(void) {
       TEST(a_run_that_was_stopped_on_its_node_is_repeated),
       TEST(started_is_not_ready),
       TEST(crashes_are_excused_while_the_database_starts),
+      TEST(an_exited_database_is_not_ready),
       TEST(a_completed_one_does_not_run_again),
       TEST(a_late_report_of_completion_cancels_the_replacement),
       TEST(scaling_down_keeps_a_running_instance_before_a_drained_completed_one),
