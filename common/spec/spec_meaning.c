@@ -6,6 +6,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/spec/engines/engine.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/roles.h"
@@ -232,8 +233,21 @@ static bool is_database_on_host_path(const Model__ServiceSpec *spec) {
   return false;
 }
 
+/* Stored canary and blue-green specs must stay valid. The agent keeps their second server from starting. */
+static bool has_database_sidecar(const Model__ServiceSpec *spec) {
+  if (spec->deploy && (spec->deploy->strategy == MODEL__DEPLOY_STRATEGY__CANARY || spec->deploy->strategy == MODEL__DEPLOY_STRATEGY__BLUE_GREEN))
+    return false;
+
+  for (size_t i = 0; i < spec->n_containers; i++) {
+    AUTO_PB Model__ServiceSpec *sidecar = spec->containers[i]->n_mounts ? spec_sidecar(spec, i) : NULL;
+    if (sidecar && is_database_on_host_path(sidecar))
+      return true;
+  }
+  return false;
+}
+
 bool spec_binds_node_resource(const Model__ServiceSpec *spec) {
-  if ((spec->compose && spec->compose->exclusive) || is_database_on_host_path(spec))
+  if ((spec->compose && spec->compose->exclusive) || is_database_on_host_path(spec) || has_database_sidecar(spec))
     return true;
 
   bool own_port = PB_GET(spec, port, 0) && strcmp(PB_STR(spec->network), "host") == 0; /* then it is the node's */

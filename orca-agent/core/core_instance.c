@@ -306,6 +306,8 @@ static void create(struct agent_step *s, struct agent_instance *i) {
       i->next_try = s->now.mono_ns + PREPARE_AGAIN;
     return;
   }
+  if (agent_instance_waits_for_data_directory(s, i))
+    return;
 
   i->next_try = 0;
   agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_CREATING, "%s", "");

@@ -50,6 +50,7 @@ void agent_sidecars_follow(struct agent_step *s, struct agent_instance *changed)
 /* core_volumes.c. The functions that return whether it waits set its phase then. */
 bool agent_instance_waits_for_volume(struct agent_step *s, struct agent_instance *i, bool may_fill);
 bool agent_instance_waits_for_predecessor(struct agent_step *s, struct agent_instance *i);
+bool agent_instance_waits_for_data_directory(struct agent_step *s, struct agent_instance *i);
 bool agent_instance_waits_for_masters(struct agent_step *s, struct agent_instance *i);
 bool agent_instance_has_other_copies(const struct agent_core *core, const struct agent_instance *i); /* its container, than those that count */
 /* Returns whether the container of an assigned instance was created before the masters adopted its predecessor's image volume. */

@@ -3,10 +3,15 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/crypto/crypto.h"
+#include "common/spec/engines/data_directory.h"
 #include "common/spec/rules/spec_image_volumes.h"
 #include "common/spec/volume_record.h"
 #include "orca-agent/core/core_internal.h"
+
+#define SAME_DIRECTORY " runs a database server on the same data directory: stop it, or use another directory"
+#define USED_BY_OTHER_PROJECT "another project" SAME_DIRECTORY
 
 void agent_copy_name(const struct agent_core *core, const char *copy, char out[AGENT_NAME_MAX]) {
   if (image_volume_is_anonymous(copy))
@@ -153,13 +158,113 @@ static bool excludes(const struct agent_instance *i, const struct agent_instance
   return strcmp(PB_STR(own->source), database) == 0;
 }
 
+static bool may_run(const struct agent_instance *i) {
+  return i->c.state == AGENT_C_RUNNING || i->c.state == AGENT_C_UNKNOWN || i->op == AGENT_OP_START;
+}
+
+/* Returns NULL if the container's service was deleted, or if the container belongs to an earlier assignment. It is then about to be removed. */
+static const Model__ServiceSpec *container_spec(const struct agent_instance *i) {
+  const Model__ServiceSpec *spec = agent_instance_spec(i);
+  return spec && (!i->c.ours || agent_instance_is_of_assigned(i)) ? spec : NULL;
+}
+
+/* A server keeps its directory between restarts. The second server gets no container, because an agent without a master would start it. */
+static bool is_ahead_of(const struct agent_core *core, const struct agent_instance *other, const struct agent_instance *i) {
+  if (may_run(other))
+    return true;
+  if (i->c.state != AGENT_C_NONE || other->want != AGENT_WANT_RUN || !container_spec(other))
+    return false;
+  if (*other->sidecar && agent_core_instance_of(core, other) == i) /* it starts only after `i` */
+    return false;
+
+  return other->op == AGENT_OP_CREATE || (other->c.state != AGENT_C_NONE && other->phase != MODEL__PHASE__PHASE_EXITED);
+}
+
+/* Members and restores use different copies of one volume. */
+static bool may_have_same_copy(const struct agent_core *core, const struct agent_instance *other, const struct agent_instance *i,
+                               const char *source) {
+  char own[AGENT_NAME_MAX], others[AGENT_NAME_MAX];
+  agent_volume_name(core, i->assigned, source, own);
+  if (other->c.volume_count)
+    return has_volume(&other->c, own);
+  if (!container_spec(other))
+    return !other->c.detailed;
+
+  agent_volume_name(core, other->assigned, source, others);
+  return strcmp(own, others) == 0;
+}
+
+static bool may_use_directory(const struct agent_core *core, const struct agent_instance *other, const struct agent_instance *i,
+                              const struct data_directory *own) {
+  bool same_project = strcmp(other->project, i->project) == 0;
+  if (!own->is_host_path && !(same_project && may_have_same_copy(core, other, i, own->source)))
+    return false;
+
+  /* An unknown container may be a server. One of another project can only prolong a wait, so that it does not delay unrelated databases. */
+  if (!container_spec(other))
+    return same_project || strcmp(i->reason, USED_BY_OTHER_PROJECT) == 0;
+
+  struct data_directory others;
+  if (!data_directory_find(container_spec(other), &others))
+    return false;
+
+  AUTO_FREE char *id = others.id;
+  return strcmp(own->id, id) == 0;
+}
+
+/* Returns the instance that keeps `i` from using its data directory, or NULL. */
+static const struct agent_instance *directory_holder(const struct agent_core *core, const struct agent_instance *i) {
+  struct data_directory own;
+  if (!data_directory_find(agent_instance_spec(i), &own))
+    return NULL;
+
+  const struct agent_instance *holder = NULL;
+  for (size_t n = 0; n < core->count && !holder; n++) {
+    const struct agent_instance *other = core->instances[n];
+    if (other != i && is_ahead_of(core, other, i) && may_use_directory(core, other, i, &own))
+      holder = other;
+  }
+
+  free(own.id);
+  return holder;
+}
+
+static bool is_leaving(const struct agent_instance *i) {
+  return i->want != AGENT_WANT_RUN || !container_spec(i) || i->assigned->instance->desired != MODEL__DESIRED__DESIRED_RUN;
+}
+
+/* Lock files such as postmaster.pid do not work across PID namespaces. */
+bool agent_instance_waits_for_data_directory(struct agent_step *s, struct agent_instance *i) {
+  const struct agent_instance *holder = directory_holder(s->core, i);
+  if (!holder)
+    return false;
+
+  char why[sizeof i->reason];
+  if (strcmp(holder->project, i->project) != 0)
+    agent_copy(why, sizeof why, USED_BY_OTHER_PROJECT);
+  else if (is_leaving(holder))
+    snprintf(why, sizeof why, "waiting for %.100s to stop: it may use the same data directory", holder->id);
+  else
+    snprintf(why, sizeof why, "%.100s" SAME_DIRECTORY, holder->id);
+
+  /* A waiting job would block a rollout that depends on it, or take the directory during the service's next one. */
+  if (agent_instance_is_job(i) && !agent_instance_is_job(holder) && !is_leaving(holder)) {
+    agent_instance_fail(s, i, "start", why);
+    return true;
+  }
+
+  agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_WAITING, "%s", why);
+  i->next_try = s->now.mono_ns + AGENT_LOST_RETRY;
+  i->prepared = false;
+  return true;
+}
+
 /* Prevents two containers from writing to one volume. The scheduler normally stops an instance before it starts the replacement, but cannot do so
  * for an instance that is missing from a restored cluster state, or whose node was lost and has returned. */
 bool agent_instance_waits_for_predecessor(struct agent_step *s, struct agent_instance *i) {
   for (size_t n = 0; n < s->core->count; n++) {
     const struct agent_instance *other = s->core->instances[n];
-    bool may_run = other->c.state == AGENT_C_RUNNING || other->c.state == AGENT_C_UNKNOWN || other->op == AGENT_OP_START;
-    if (!may_run)
+    if (!may_run(other))
       continue;
 
     bool precedes = i->assigned && i->assigned->n_volumes && may_precede(other, i) && shares_own_volume(s->core, i, other);
@@ -169,7 +274,7 @@ bool agent_instance_waits_for_predecessor(struct agent_step *s, struct agent_ins
       return true;
     }
   }
-  return false;
+  return agent_instance_waits_for_data_directory(s, i);
 }
 
 bool agent_instance_has_standby(const struct agent_instance *i) {

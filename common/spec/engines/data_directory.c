@@ -7,6 +7,7 @@
 #include "common/cleanup.h"
 #include "common/spec/engines/data_mount.h"
 #include "common/spec/engines/engine.h"
+#include "common/spec/engines/server_spec.h"
 #include "common/spec/pairs.h"
 #include "common/spec/postgres_version.h"
 
@@ -69,7 +70,7 @@ static char *make_id(const struct engine *engine, const Model__ServiceSpec *spec
 
 bool data_directory_find(const Model__ServiceSpec *spec, struct data_directory *ret) {
   const struct engine *engine = spec && spec->n_volumes + spec->n_mounts ? engine_of_service(spec) : NULL;
-  if (!engine)
+  if (!engine || spec_has_argument(spec, "--version") || spec_has_argument(spec, "--help"))
     return false;
 
   struct data_mount mount;

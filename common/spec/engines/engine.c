@@ -142,6 +142,10 @@ static enum command_position position_after_program(const char *name, size_t len
 static bool argument_starts_server(const struct engine *engine, const char *text, enum command_position *position) {
   while (*text) {
     size_t len = strcspn(text, " \t\"'\n;&|");
+    if (text[0] == '\\' && text[1] == '\n') { /* the command continues on the next line */
+      text += 2;
+      continue;
+    }
     if (!len) {
       if (strchr("\n;&|", *text))
         *position = AT_PROGRAM;
