@@ -11,7 +11,7 @@
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/checks/database_conflicts.h"
 #include "orca-apiserver/deploy/checks/image_volume_checks.h"
-#include "orca-apiserver/deploy/major_versions.h"
+#include "orca-apiserver/deploy/checks/major_versions.h"
 #include "orca-apiserver/deploy/checks/member_checks.h"
 #include "orca-apiserver/deploy/network_limits.h"
 #include "orca-apiserver/deploy/checks/role_checks.h"

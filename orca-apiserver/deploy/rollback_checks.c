@@ -8,7 +8,7 @@
 #include "orca-apiserver/access/domains.h"
 #include "orca-apiserver/deploy/checks/database_conflicts.h"
 #include "orca-apiserver/deploy/checks/image_volume_checks.h"
-#include "orca-apiserver/deploy/major_versions.h"
+#include "orca-apiserver/deploy/checks/major_versions.h"
 #include "orca-apiserver/deploy/redeploy.h"
 #include "orca-apiserver/state/processes/process_group.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"

@@ -5,7 +5,7 @@
 #include "common/json.h"
 #include "common/spec/feature_level.h"
 #include "orca-apiserver/controllers/operations/operation_kind.h"
-#include "orca-apiserver/deploy/major_versions.h"
+#include "orca-apiserver/deploy/checks/major_versions.h"
 #include "orca-apiserver/state/operations/database_work.h"
 #include "orca-apiserver/views/operation_view.h"
 

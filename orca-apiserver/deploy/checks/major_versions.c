@@ -1,4 +1,4 @@
-#include "orca-apiserver/deploy/major_versions.h"
+#include "orca-apiserver/deploy/checks/major_versions.h"
 
 #include <stdio.h>
 
