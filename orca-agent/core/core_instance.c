@@ -254,6 +254,12 @@ static int check_assigned(const struct agent_step *s, struct agent_instance *i, 
   return 0;
 }
 
+/* Without the overlay, each network adds an interface that the egress rules do not cover. */
+static bool would_escape_sandbox(const struct agent_core *core, const struct agent_instance *i) {
+  char name[AGENT_NAME_MAX];
+  return project_is_sandbox(i->project) && agent_network_further(core, agent_instance_spec(i), 0, name);
+}
+
 static void create(struct agent_step *s, struct agent_instance *i) {
   struct err err;
   const Model__ServiceSpec *spec = agent_instance_spec(i);
@@ -273,6 +279,12 @@ static void create(struct agent_step *s, struct agent_instance *i) {
                                  : "its network is being set up");
     return;
   }
+  if (would_escape_sandbox(s->core, i)) {
+    agent_instance_fail(s, i, "network",
+                        "a sandbox with several networks needs the private network, which is down on this node: run `orcactl doctor`");
+    return;
+  }
+
   struct agent_image *image = agent_image_for(s, i);
   char name[AGENT_NAME_MAX] = "";
   if (!*i->sidecar) /* it joins its instance's */

@@ -5,7 +5,6 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
-#include "common/crypto/crypto.h"
 #include "common/spec/spec_networks.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/service_address.h"
@@ -35,12 +34,14 @@ bool sandbox_separates_services(const struct api_cache *cache, const struct sand
 
 void sandbox_copy_networks(const struct api_cache *cache, const Model__ServiceSpec *original, Model__ServiceSpec *copy) {
   assert(!copy->n_networks && !copy->network);
-  struct spec_networks networks;
-  spec_networks(original, api_settings(cache), &networks);
+  copy->networks = xreallocarray(copy->networks, SPEC_NETWORKS_MAX, sizeof *copy->networks);
 
-  /* A network's name in the cluster is not a valid name in a spec. */
-  copy->networks = xreallocarray(copy->networks, networks.count + 1, sizeof *copy->networks);
-  for (size_t i = 0; i < networks.count; i++)
-    if (network_bond_of(networks.names[i]) != NETWORKS_INTERNAL)
-      copy->networks[copy->n_networks++] = xasprintf("copy-%08x", crypto_crc32c(0, networks.names[i], strlen(networks.names[i])));
+  /* No [[network]] lists the sandbox's project, so every name denotes a network of its own. */
+  const char *name;
+  for (size_t i = 0; (name = spec_written_network(original, i)); i++) {
+    if (strcmp(name, original->project) == 0 && !spec_shares_network(api_settings(cache), name, original->project))
+      name = "default";
+    if (!names_contain(copy->networks, copy->n_networks, name))
+      copy->networks[copy->n_networks++] = xstrdup(name);
+  }
 }
