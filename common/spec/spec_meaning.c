@@ -234,9 +234,11 @@ static bool is_database_on_host_path(const Model__ServiceSpec *spec) {
 }
 
 /* Stored canary and blue-green specs must stay valid. The agent keeps their second server from starting. */
-static bool has_database_sidecar(const Model__ServiceSpec *spec) {
+static bool has_database_on_host_path(const Model__ServiceSpec *spec) {
   if (spec->deploy && (spec->deploy->strategy == MODEL__DEPLOY_STRATEGY__CANARY || spec->deploy->strategy == MODEL__DEPLOY_STRATEGY__BLUE_GREEN))
     return false;
+  if (is_database_on_host_path(spec))
+    return true;
 
   for (size_t i = 0; i < spec->n_containers; i++) {
     AUTO_PB Model__ServiceSpec *sidecar = spec->containers[i]->n_mounts ? spec_sidecar(spec, i) : NULL;
@@ -247,7 +249,7 @@ static bool has_database_sidecar(const Model__ServiceSpec *spec) {
 }
 
 bool spec_binds_node_resource(const Model__ServiceSpec *spec) {
-  if ((spec->compose && spec->compose->exclusive) || is_database_on_host_path(spec) || has_database_sidecar(spec))
+  if ((spec->compose && spec->compose->exclusive) || has_database_on_host_path(spec))
     return true;
 
   bool own_port = PB_GET(spec, port, 0) && strcmp(PB_STR(spec->network), "host") == 0; /* then it is the node's */

@@ -10,7 +10,7 @@
 #include "common/spec/volume_record.h"
 #include "orca-agent/core/core_internal.h"
 
-#define SAME_DIRECTORY " runs a database server on the same data directory: stop it, or use another directory"
+#define SAME_DIRECTORY " runs a database server on the same data directory: stop it, or set another directory in `command`"
 #define USED_BY_OTHER_PROJECT "another project" SAME_DIRECTORY
 
 void agent_copy_name(const struct agent_core *core, const char *copy, char out[AGENT_NAME_MAX]) {

@@ -138,6 +138,12 @@ static enum command_position position_after_program(const char *name, size_t len
   return AT_ARGUMENT;
 }
 
+/* Returns the text after its leading quoted string, if it has one. */
+static const char *skip_quoted(const char *text) {
+  const char *closing = *text == '"' || *text == '\'' ? strchr(text + 1, *text) : NULL;
+  return closing ? closing + 1 : text;
+}
+
 /* The argument may be a shell script. A server's name counts only where a program is expected, so not in `psql -U postgres`. */
 static bool argument_starts_server(const struct engine *engine, const char *text, enum command_position *position) {
   while (*text) {
@@ -157,6 +163,8 @@ static bool argument_starts_server(const struct engine *engine, const char *text
     const char *name = slash ? slash + 1 : text;
     bool is_assignment = memchr(text, '=', len) != NULL;
     text += len;
+    if (text[-1] == '=')
+      text = skip_quoted(text);
 
     if (*position == AT_USER) {
       *position = AT_PROGRAM;

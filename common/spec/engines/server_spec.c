@@ -15,12 +15,22 @@ bool spec_has_argument(const Model__ServiceSpec *spec, const char *argument) {
   return names_contain(spec->command, spec->n_command, argument) || names_contain(spec->entrypoint, spec->n_entrypoint, argument);
 }
 
+/* An earlier command of a script may only prepare the server: `mysqld --initialize && exec mysqld`. */
+static bool last_command_has_option(const Model__ServiceSpec *spec, const char *option) {
+  const char *at = spec->n_command ? strstr(spec->command[spec->n_command - 1], option) : NULL;
+  if (!at)
+    return false;
+
+  const char *rest = at + strlen(option), *next = rest + strcspn(rest, ";&|\n");
+  return strchr(" ;\n", *rest) && !next[strspn(next, " ;\n")];
+}
+
 static bool is_database_server(const Model__ServiceSpec *spec) {
   static const char *const one_shot_options[] = {"--bootstrap", "--help",   "--initialize", "--initialize-insecure",
                                                  "--repair",    "--single", "--version"};
 
   for (size_t i = 0; i < sizeof one_shot_options / sizeof *one_shot_options; i++)
-    if (spec_has_argument(spec, one_shot_options[i]))
+    if (spec_has_argument(spec, one_shot_options[i]) || last_command_has_option(spec, one_shot_options[i]))
       return false;
   return connection_engine(spec) != NULL;
 }

@@ -166,7 +166,7 @@ static int refuse(const struct claim *claim, const Model__Service *other, const 
   if (strcmp(other->project, claim->service->project) != 0)
     return err_set(
         err, ERR_UNPROCESSABLE,
-        CORRUPTS "another project uses it. Remove that server with `orcactl rm --purge`, choose another path, or pin the servers to different nodes",
+        CORRUPTS "another project uses it. Choose another path, pin the servers to different nodes, or remove that server with `orcactl rm --purge`",
         source);
   return err_set(err, ERR_UNPROCESSABLE, CORRUPTS "%s/%s %s", source, other->project, other->name, detail);
 }

@@ -1,6 +1,7 @@
 /* A node never starts a second database server on a data directory. */
 #include "common/alloc.h"
 #include "common/cleanup.h"
+#include "common/spec/sandbox_name.h"
 #include "common/spec/spec.h"
 #include "tests/unit/agent/core/core_rig.h"
 
@@ -195,6 +196,19 @@ static void a_server_sidecar_on_a_host_path_is_replaced_stop_first(void **state)
   assert_false(spec_binds_node_resource(client->revision->spec));
 }
 
+static void a_blue_green_server_with_a_host_path_stays_valid(void **state) {
+  (void)state;
+  run(STORES, "mounts = ['/srv/logs:/logs:rw']\ndeploy.strategy = 'blue-green'\n");
+  expect_running("shop/db.1");
+}
+
+static void a_sandbox_on_several_networks_needs_the_overlay(void **state) {
+  (void)state;
+  deliver(assignment(SANDBOX_PREFIX "a", STORES, "networks = ['front', 'back']\n"));
+  rig_run_for(5);
+  expect_blocked(SANDBOX_PREFIX "a/db.1", "needs the private network");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(a_second_server_waits_until_the_first_is_stopped),
@@ -205,6 +219,8 @@ int main(void) {
       TEST(a_deleted_server_keeps_its_host_path_until_it_exits),
       TEST(servers_of_an_earlier_release_keep_running_but_do_not_restart_together),
       TEST(a_server_sidecar_on_a_host_path_is_replaced_stop_first),
+      TEST(a_blue_green_server_with_a_host_path_stays_valid),
+      TEST(a_sandbox_on_several_networks_needs_the_overlay),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -40,13 +40,16 @@ static void expect_after_exit(const char *services, bool is_server) {
 static void an_exited_server_is_degraded_and_a_deploy_starts_it(void **state) {
   (void)state;
   expect_after_exit(DB("postgres:16", ""), true);
+  expect_after_exit(DB("mongo:7", ",'command':['sh','-c','mongod --repair && mongod']"), true);
   expect_after_exit(DB("x:1", ",'port':80,'domain':'m.test'"), true);
+  expect_after_exit(DB("x:1", "") COMPOSE_CLIENT("depends_on"), true);
 }
 
 static void a_one_shot_service_stays_completed(void **state) {
   (void)state;
   expect_after_exit(DB("postgres:16", ",'command':['psql','-U','postgres']"), false);
   expect_after_exit(DB("mongo:7", ",'command':['mongod','--repair']"), false);
+  expect_after_exit(DB("mongo:7", ",'command':['sh','-c','mongod --repair --quiet']"), false);
   expect_after_exit(DB("x:1", "") COMPOSE_CLIENT("starts_after"), false);
   expect_after_exit(DB("x:1", "") "," SERVICE("web", "'depends_on':['db']"), false);
   expect_after_exit(DB("x:1", ",'command':['setup'],'readiness':{'exec':['sh','-c','[ -f ca.crt ]']}") COMPOSE_CLIENT("depends_on"), false);

@@ -57,6 +57,8 @@ static void servers_are_recognized_and_clients_are_not(void **state) {
       {"postgres:17", "command = ['sh', '-c', 'while sleep 60; do pg_dump -h postgres postgres; done']", ""},
       {"postgres:17", "command = ['sh', '-c', '''pg_dump \\\n  -U postgres''']", ""},
       {"postgres:17", "command = ['sh', '-c', '''chmod 600 /key && \\\n  exec \\\n  postgres''']", "postgres"},
+      {"postgres:17", "command = ['sh', '-c', 'PGPASSWORD=\"postgres\" psql']", ""},
+      {"postgres:17", "command = ['sh', '-c', 'OPTIONS=\"a b\" postgres']", "postgres"},
       {"redis:7", "command = ['redis-server', '/s.conf', '--sentinel']", ""},
       {"prometheuscommunity/postgres-exporter", "", ""},
       {"mongo-express:1", "", ""},
