@@ -121,7 +121,7 @@ def test_processes_commits_and_a_failed_build(b, c, repo):
     submit(b, "Edit branch", '+branch = "stable"', branch="stable")
     go(b, "service/built/web")
     wait_for(lambda: [fixed[:7] in row for row in rows(b, "Processes")] == [True] * 3, 60)
-    assert "failed to build" not in b.text()
+    wait_for(lambda: "failed to build" not in b.text(), 10)  # the notice has its own request
 
 
 @pytest.mark.long

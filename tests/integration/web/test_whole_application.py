@@ -17,6 +17,8 @@ from servers.git_host import Checkout, GitHost
 from servers.pebble import Pebble
 from web_page import HOSTILE, axe_findings, build_page, go, log_in, token_of
 
+uses_databases = pytest.mark.xdist_group("template-images")  # waiting for an image's name would count toward the timeout
+
 CLICKS_MAX = 12
 DOCKERFILE = f'FROM scratch\nLABEL test={os.getpid()}\nCOPY busybox /bin/busybox\nCOPY busybox /bin/sh\nCOPY app /app\nCMD ["/app"]\n'
 PROCFILE = "web: /app\nworker: /app\n"
@@ -262,6 +264,7 @@ def test_the_form_reports_the_builder_and_missing_secrets(b, c, repo):
 
 @pytest.mark.long
 @pytest.mark.timeout(600)
+@uses_databases
 def test_databases_are_created_and_attached(b, c, app, databases):
     app.push({"Dockerfile": DOCKERFILE})
     open_git_form(b, c.token(), app.url)
@@ -323,6 +326,7 @@ def stand_in_database(c):
 
 
 @pytest.mark.long
+@uses_databases
 def test_a_reconnection_keeps_the_settings_and_the_card_edits_them(b, c, app, databases):
     app.push({"Dockerfile": DOCKERFILE, "Procfile": PROCFILE})
     database_url = stand_in_database(c)
@@ -370,6 +374,7 @@ def test_a_reconnection_keeps_the_settings_and_the_card_edits_them(b, c, app, da
 
 
 @pytest.mark.long
+@uses_databases
 def test_leaving_asks_while_databases_start_and_missing_secrets_are_awaited(b, c, app, databases):
     app.push({"Dockerfile": DOCKERFILE, "own/service.toml": f'[[service]]\nname = "web"\nimage = "{APP}"\nenv.TEXT = "${{secrets.MOTTO}}"\n', "Procfile": PROCFILE})
     open_git_form(b, c.token(), app.url)
@@ -392,6 +397,7 @@ def test_leaving_asks_while_databases_start_and_missing_secrets_are_awaited(b, c
 
 
 @pytest.mark.long
+@uses_databases
 def test_dialogs_name_what_a_change_affects(b, c, databases):
     def deploy_web(extra):
         web = f'[[service]]\nname = "web"\nimage = "{APP}"\npull = "never"\ndeploy.min_ready = "0s"\n{extra}\n'
@@ -461,6 +467,7 @@ def python_images():
 
 @pytest.mark.long
 @pytest.mark.timeout(1500)
+@uses_databases
 def test_django_with_celery_reaches_https_in_twelve_clicks(b, c, repo, authority, databases, python_images):
     visits = []
 
