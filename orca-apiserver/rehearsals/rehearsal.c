@@ -295,6 +295,27 @@ void rehearsal_note_omitted_settings(Model__Operation *operation, const Model__S
     rehearsal_add_note(operation, "these changes to %s/%s are not rehearsed: %s", after->project, after->name, list);
 }
 
+static const char *new_mount_path(const Model__Volume *old, const Model__ServiceSpec *spec) {
+  const char *path = NULL;
+  for (size_t i = 0; i < spec->n_volumes; i++) {
+    if (strcmp(PB_STR(spec->volumes[i]->target), PB_STR(old->target)) == 0)
+      return NULL;
+    if (strcmp(PB_STR(spec->volumes[i]->source), PB_STR(old->source)) == 0)
+      path = spec->volumes[i]->target;
+  }
+  return path;
+}
+
+void rehearsal_note_moved_volumes(Model__Operation *operation, const Model__ServiceSpec *before, const Model__ServiceSpec *after) {
+  for (size_t i = 0; i < before->n_volumes; i++) {
+    const Model__Volume *old = before->volumes[i];
+    const char *path = new_mount_path(old, after);
+    if (path)
+      rehearsal_add_note(operation, "%s/%s mounts volume %s at %s instead of %s: check that it uses the new path", after->project, after->name,
+                         old->source, path, old->target);
+  }
+}
+
 /* Production keeps its values until the deploy. */
 static int put_secrets(struct record_writer *writer, const struct dependency_scope *scope, const char *sandbox, struct storec_txn *txn,
                        struct err *err) {

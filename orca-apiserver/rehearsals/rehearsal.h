@@ -45,6 +45,8 @@ int rehearsal_add_change(struct record_writer *writer, Model__Operation *operati
 void rehearsal_add_note(Model__Operation *operation, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Adds a note with the changed settings that make no difference in a sandbox. */
 void rehearsal_note_omitted_settings(Model__Operation *operation, const Model__ServiceSpec *before, const Model__ServiceSpec *after);
+/* A service usually starts even if it still uses the old path. */
+void rehearsal_note_moved_volumes(Model__Operation *operation, const Model__ServiceSpec *before, const Model__ServiceSpec *after);
 /* Records a result other than a pass. */
 void rehearsal_reject(Model__Operation *operation, Model__RehearsalResult result, const char *reason);
 

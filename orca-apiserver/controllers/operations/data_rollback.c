@@ -23,6 +23,7 @@
 #include "orca-apiserver/state/volumes/volume_rollback.h"
 #include "orca-apiserver/views/status_view.h"
 
+#define STOPPING "stopping the services and jobs"
 #define STOP_TIMEOUT_MINUTES 15
 #define ARCHIVE_TIMEOUT_MS 120000
 #define NOTES_MAX 8192u
@@ -131,7 +132,7 @@ static int stop_clients(const struct operation_round *round, struct rollback_pla
   volume_rollback_note_primaries(&edit, plan->all.project, round->operation->id);
   volume_edit_end(&edit);
 
-  enter(round, "stop", "stopping the services and jobs");
+  enter(round, "stop", STOPPING);
   return 0;
 }
 
@@ -173,9 +174,27 @@ static const char *await_clients(const struct operation_round *round, const stru
   return running;
 }
 
+static void report_unreachable_node(const struct operation_round *round, const struct rollback_plan *plan) {
+  for (size_t i = 0; i < plan->count; i++) {
+    struct api_records all = api_records_of(round->cache, API_INSTANCES, plan->all.project, plan->items[i].workload->name);
+
+    for (const Model__Instance *instance; (instance = api_next(&all));) {
+      if (!*PB_STR(instance->node) || !node_is_gone(round->cache, instance->node))
+        continue;
+
+      operation_set_step(current_step(round), OPERATION(RUNNING), "waiting for the unreachable node %s to stop %s", instance->node,
+                         instance->service);
+      return;
+    }
+  }
+  operation_set_step(current_step(round), OPERATION(RUNNING), STOPPING);
+}
+
 static int switch_when_stopped(const struct operation_round *round, struct rollback_plan *plan, enum volume_rollback_state state, struct err *err) {
   Model__Operation *operation = round->operation;
   const char *running = await_clients(round, plan);
+  report_unreachable_node(round, plan);
+
   if (!running && state == VOLUME_ROLLBACK_FILLED) {
     struct volume_edit edit = volume_edit_begin(round->writer, round->txn, operation->by);
     volume_rollback_stop(&edit, plan->all.project, operation->id);

@@ -132,8 +132,10 @@ static void note_idle_changes(const struct api_cache *cache, const struct api_pl
 
     const Model__ServiceSpec *deployed = api_deployed_spec(cache, item->project, item->name);
     const Model__Revision *target = target_of(cache, item);
-    if (deployed && target && target->spec && names_contain(operation->projects, operation->n_projects, item->project))
+    if (deployed && target && target->spec && names_contain(operation->projects, operation->n_projects, item->project)) {
       rehearsal_note_omitted_settings(operation, deployed, target->spec);
+      rehearsal_note_moved_volumes(operation, deployed, target->spec);
+    }
   }
 }
 

@@ -196,7 +196,9 @@ static void separating_services_cannot_pass(void **state) {
   expect_change(APP("web", ",'internal':true"), APP("web", ""), "other projects would lose access to web");
 
   expect_change(flat, APP("web", ",'networks':['default','back']") WITH("store", BACK), "starts ");
-  expect_change(apart, APP("web", USES("store") ",'command':['new']") WITH("store", BACK),
+  expect_change(apart, APP("web", USES("store") ",'command':['new']") WITH("store", BACK), "starts store web.");
+  expect_change(APP("web", USES("store") ",'internal':true") WITH("store", BACK ",'internal':true"),
+                APP("web", USES("store") ",'internal':true,'command':['new']") WITH("store", BACK ",'internal':true"),
                 "starts store web; lab/store and web share a network only");
 }
 
@@ -220,6 +222,7 @@ static void removing_a_hostname_concerns_its_clients(void **state) {
 static void changes_that_the_sandbox_omits_are_reported(void **state) {
   (void)state;
   expect_change(APP("web", ""), APP("web", ",'command':['new'],'egress':{'allow':[]}"), "are not rehearsed: egress");
+  expect_change(APP("web", ",'volumes':['files:/uploads']"), APP("web", ",'volumes':['files:/upload']"), "at /upload instead of /uploads");
   expect_change(APP("web", ",'replicas':2"), APP("web", ",'command':['new'],'replicas':3"), "are not rehearsed: replicas.");
   expect_change(APP("web", ",'replicas':2"), APP("web", ",'command':['new'],'replicas':2,'release':{'command':['migrate']}"), "starts web.");
 }
