@@ -216,6 +216,11 @@ static void run_one_instance(Model__ServiceSpec *copy, const Model__ServiceSpec 
 
 void sandbox_spec_add_deploy_steps(Model__ServiceSpec *copy, const Model__ServiceSpec *original, bool changed) {
   PB_SET(copy, stop_grace_ms, DISPOSAL_GRACE_MS);
+  if (copy->job) { /* a second attempt may skip a half-finished migration */
+    PB_SET(copy->job, retries, 0);
+    PB_SET(copy->job, reschedule, false);
+  }
+
   if (changed && original->release)
     copy->release = api_copy_or_new(original->release, &model__release_step__descriptor);
   if (!original->deploy || !copy->deploy)
