@@ -109,6 +109,30 @@ static void follow_start(const struct attempt *a) {
 
 /* ---- check ---- */
 
+static const Model__Instance *service_instance(const struct attempt *a, const char *name) {
+  struct api_records all = api_records_of(a->round->cache, API_INSTANCES, a->project->name, name);
+
+  for (const Model__Instance *instance; (instance = api_next(&all));)
+    if (!instance->job && *PB_STR(instance->node))
+      return instance;
+  return NULL;
+}
+
+/* Returns why a container of the instance was restarted, or NULL. The caller frees it. */
+static char *restart_cause(const Model__InstanceStatus *status) {
+  if (status->completed && status->restarts)
+    return xstrdup("it completed only on a later attempt");
+  if (!status->completed && status->ended_ms)
+    return xstrdup(PB_STR(status->ended_by));
+
+  for (size_t i = 0; i < status->n_containers; i++) {
+    const Model__ContainerStatus *sidecar = status->containers[i];
+    if (sidecar->restarts && *PB_STR(sidecar->ended_by))
+      return xasprintf("sidecar %s: %s", PB_STR(sidecar->name), sidecar->ended_by);
+  }
+  return NULL;
+}
+
 /* Returns whether the service has been ready for as long as a rollout requires. *ret is NULL if it has completed. */
 static bool has_settled(const struct attempt *a, Model__RehearsedService *report, const Model__Instance **ret) {
   const struct api_cache *cache = a->round->cache;
@@ -128,19 +152,21 @@ static bool has_settled(const struct attempt *a, Model__RehearsedService *report
     return false;
   }
 
-  const Model__InstanceStatus *status = startup.instance ? api_cache_instance_status(cache, startup.instance) : NULL;
-  if (status && status->ended_ms && report->changed) { /* its second start may have skipped a half-finished migration */
-    AUTO_FREE char *message = xasprintf("%s exited and was restarted (%s)", report->name, PB_STR(status->ended_by));
+  const Model__Instance *instance = startup.instance ? startup.instance : service_instance(a, report->name);
+  const Model__InstanceStatus *status = instance ? api_cache_instance_status(cache, instance) : NULL;
+  AUTO_FREE char *cause = status ? restart_cause(status) : NULL;
+  if (cause && report->changed) { /* its second start may have skipped a half-finished migration */
+    AUTO_FREE char *message = xasprintf("%s exited and was restarted (%s)", report->name, cause);
     AUTO_FREE char *error = with_quoted_output(cache, a->round->keyring, report->project, message, status->last_lines);
     reject(a, step_of(a, REHEARSAL_STEP_START, report), !status->oom_killed, error);
     return false;
   }
-  if (status && status->ended_ms)
-    rehearsal_add_note(a->operation, "%s/%s was restarted in the sandbox (%s)", report->project, report->name, PB_STR(status->ended_by));
+  if (cause)
+    rehearsal_add_note(a->operation, "%s/%s was restarted in the sandbox (%s)", report->project, report->name, cause);
 
   int64_t min_ready_ms = (int64_t)api_service_spec(cache, service)->deploy->min_ready_ms;
   *ret = startup.instance;
-  return !status || !min_ready_ms || a->round->now_ms - status->ready_since_ms >= min_ready_ms;
+  return !startup.instance || !status || !min_ready_ms || a->round->now_ms - status->ready_since_ms >= min_ready_ms;
 }
 
 static void run_smoke_test(const struct attempt *a, Model__RehearsedService *report, const Model__ServiceSpec *spec,
@@ -195,15 +221,6 @@ static void check(const struct attempt *a) {
 }
 
 /* ---- logs ---- */
-
-static const Model__Instance *service_instance(const struct attempt *a, const char *name) {
-  struct api_records all = api_records_of(a->round->cache, API_INSTANCES, a->project->name, name);
-
-  for (const Model__Instance *instance; (instance = api_next(&all));)
-    if (!instance->job && *PB_STR(instance->node))
-      return instance;
-  return NULL;
-}
 
 /* A node that fails with a dependency also makes the change fail, often before the cluster detects it. Returns false while it waits for the node. */
 static bool confirm_failure(const struct attempt *a, const Model__RehearsedService *dependency) {

@@ -424,6 +424,20 @@ def test_a_single_crash_fails_it(cluster):
 
 
 @pytest.mark.long
+def test_a_crash_of_a_one_shot_service_or_sidecar_fails_it(cluster):
+    def container_table(header, script):
+        return f'{header}\nname = "migrate"\nimage = "{IMAGE}"\ncommand = {json.dumps(["sh", "-c", script])}\n'
+
+    crashes_once = "test -e /tried || { echo >/tried; exit 4; }"
+    one_shot = '[[service]]\nrestart = "on-failure"'
+    in_production(cluster, app())
+
+    assert plan(cluster, app() + container_table(one_shot, "exit 0"))["rehearsal"]["result"] == "passed"
+    assert "only on a later attempt" in plan(cluster, app() + container_table(one_shot, crashes_once))["error"]
+    assert "sidecar migrate" in plan(cluster, app() + container_table("[[service.containers]]", f"{crashes_once}; sleep 999"))["error"]
+
+
+@pytest.mark.long
 def test_an_automatic_update_skips_an_image_that_fails(cluster):
     def publish(version, script):
         tag = variant(f"{IMAGE}-{version}", script)
