@@ -313,7 +313,8 @@ def test_a_commit_that_is_withdrawn_during_its_rehearsal_is_not_deployed(cluster
         assert client.returncode == 0 and read(c, name="app") == "row\nmigrated" and len(rehearsals(c)) == earlier + 2, said
 
         c.ctl("rollback", "shop/app", "--wait", timeout=120)
-        assert "revision until" in c.ctl(*(["git", "status"] if source == "infra" else ["repo", "status", "-p", "shop"]), check=False).stdout
+        expected = "revision or stays stopped until" if source == "infra" else "revision until"
+        assert expected in c.ctl(*(["git", "status"] if source == "infra" else ["repo", "status", "-p", "shop"]), check=False).stdout
 
 
 @pytest.mark.long
