@@ -200,7 +200,7 @@ static bool may_use_directory(const struct agent_core *core, const struct agent_
   if (!own->is_host_path && !(same_project && may_have_same_copy(core, other, i, own->source)))
     return false;
 
-  /* An unknown container may be a server. One of another project can only prolong a wait, so that it does not delay unrelated databases. */
+  /* A container without a spec may be a server. If it belongs to another project, it blocks only an instance that was already blocked. */
   if (!container_spec(other))
     return same_project || strcmp(i->reason, USED_BY_OTHER_PROJECT) == 0;
 

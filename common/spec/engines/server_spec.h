@@ -1,4 +1,4 @@
-/* Tells servers from one-shot programs, and finds their passwords. Threads: pure functions. */
+/* Distinguishes servers from one-shot programs, and identifies the secrets that they use as passwords. Threads: pure functions. */
 #ifndef ORCA_COMMON_SPEC_ENGINES_SERVER_SPEC_H
 #define ORCA_COMMON_SPEC_ENGINES_SERVER_SPEC_H
 

@@ -429,7 +429,7 @@ static const Model__Backup *best_backup_of(const struct api_cache *cache, const 
   return best;
 }
 
-/* The step specifies a backup, because later ones may be of the empty storage. */
+/* The step names the backup to restore, because later backups may contain only the empty storage. */
 static void report_unverified(const struct api_cache *cache, Model__Operation *operation, const struct recovery_volume *v) {
   char volume[VOLUME_ID_MAX], id[BACKUP_ID_MAX];
   volume_record_id(volume, v->record);

@@ -1,4 +1,4 @@
-/* A node never starts a second database server on a data directory. */
+/* Tests the agent's guard against two recognized database servers on one data directory. */
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/spec/sandbox_name.h"
