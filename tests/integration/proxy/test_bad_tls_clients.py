@@ -29,6 +29,7 @@ def proxy_with_https(tmp_path_factory):
             gateway.push(f"route shop/api domain={NAME} to=shop/api.1@127.0.0.1@{port}", f"site {NAME} {ca.folder}/{NAME}.pem {ca.folder}/{NAME}.key")
             wait_for(lambda: "sites 1" in gateway.lines, message="the certificate")
             p.context, p.ca = ssl.create_default_context(cafile=ca.path), ca.path
+            p.context.set_ecdh_curve("prime256v1")  # openssl.cnf may prefer P-384, which costs each side 7 ms per handshake in OpenSSL 3.0
             yield p
     finally:
         app.kill()
