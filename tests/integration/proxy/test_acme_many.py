@@ -11,7 +11,7 @@ COUNT = 100
 
 @pytest.mark.parametrize("challenge", ["http-01", "tls-alpn-01", "dns-01"])
 def test_a_hundred_certificates(challenge):
-    with Cluster() as c, Pebble(c) as acme:
+    with Cluster() as c, Pebble(c, queued=True) as acme:
         (c.infra / "cluster.toml").write_text(acme.settings(f'challenge = "{challenge}"', f'dns_hook = "{acme.dns_hook()}"'))
         names = [f"n{i}.test" for i in range(COUNT)]
         began = time.monotonic()

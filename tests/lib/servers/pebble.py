@@ -47,10 +47,10 @@ class Resolver(threading.Thread):
 class Pebble:
     """with Pebble(cluster) as acme: …; cluster.toml needs acme.settings(). The cluster's proxies get ports 80 and 443, which authorities ask.
     account_keys: key identifiers with their HMAC keys, one of which a new account needs. dns_server: ADDRESS:PORT of a real one, in place
-    of pebble's own; then no nonce is refused, since lego gives up after a few."""
+    of pebble's own; then no nonce is refused, since lego gives up after a few. queued: for many concurrent orders, see _start_queue()."""
 
-    def __init__(self, cluster, http_port=80, account_keys=None, dns_server=None):
-        self.dns_server = dns_server
+    def __init__(self, cluster, http_port=80, account_keys=None, dns_server=None, queued=False):
+        self.dns_server, self.queued = dns_server, queued
         self.address, self.http_port, self.account_keys = cluster.address, http_port, account_keys
         cluster.ports.update(http=80, https=443)
         self.dir = tempfile.mkdtemp(prefix="orca-pebble-")
@@ -61,7 +61,8 @@ class Pebble:
 
     def __enter__(self):
         self._certificate()
-        config = {"listenAddress": f"{self.address}:14000", "managementListenAddress": f"{self.address}:15000", "certificate": f"{self.dir}/server.pem",
+        listen = f"{self.address}:{14001 if self.queued else 14000}"
+        config = {"listenAddress": listen, "managementListenAddress": f"{self.address}:15000", "certificate": f"{self.dir}/server.pem",
                   "privateKey": f"{self.dir}/server.key", "httpPort": self.http_port, "tlsPort": 443, "ocspResponderURL": "", "externalAccountBindingRequired": bool(self.account_keys), "externalAccountMACKeys": self.account_keys or {}}
         with open(f"{self.dir}/config.json", "w") as f:
             json.dump({"pebble": config}, f)
@@ -72,7 +73,31 @@ class Pebble:
         self.resolver.start()
         self._start("pebble", "-config", f"{self.dir}/config.json", "-strict", "-dnsserver", self.dns_server or dns)
         wait_for(self.root, 10, message="pebble")
+        if self.queued:
+            self._start_queue(listen)
         return self
+
+    def _start_queue(self, server):
+        """HAProxy passes on one request at a time, because concurrent requests can deadlock pebble 2.4.
+
+        Its Authz handler locks an authorization and then the store, and FindValidAuthorization locks them in the opposite order."""
+        with open(f"{self.dir}/haproxy.cfg", "w") as f:
+            f.write(f"""
+                global
+                    maxconn 200
+                listen acme
+                    mode http
+                    timeout client 60s
+                    timeout connect 10s
+                    timeout queue 60s
+                    timeout server 60s
+                    bind {self.address}:14000 ssl crt {self.dir}/server.pem
+                    server pebble {server} ssl ca-file {self.ca} maxconn 1
+                \n""")
+        os.symlink("server.key", f"{self.dir}/server.pem.key")
+
+        self._start("haproxy", "-f", f"{self.dir}/haproxy.cfg")
+        wait_for(lambda: self._get(self.directory), 10, message="HAProxy")
 
     def _certificate(self):
         """Of the server itself: a root and a certificate for its address."""
@@ -112,7 +137,10 @@ class Pebble:
 
     def root(self):
         """The certificate that its own are signed with: for clients."""
-        with urllib.request.urlopen(f"https://{self.address}:15000/roots/0", context=ssl.create_default_context(cafile=self.ca), timeout=2) as answer:
+        return self._get(f"https://{self.address}:15000/roots/0")
+
+    def _get(self, url):
+        with urllib.request.urlopen(url, context=ssl.create_default_context(cafile=self.ca), timeout=2) as answer:
             return answer.read().decode()
 
     def __exit__(self, *_):
