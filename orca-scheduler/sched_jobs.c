@@ -52,18 +52,12 @@ uint64_t sched_jobs_next_instance(const struct sched_service *service) {
 
 /* ---- records → input of job_core ---- */
 
-/* Docker does not restart the migration of a Compose project either: a second attempt may skip its half-finished work. */
-static bool may_reschedule(const struct sched_revision *revision) {
-  const Model__ServiceSpec *written = revision->record->spec; /* without defaults */
-  return written && written->job && PB_GET(written->job, reschedule, !written->compose || *PB_STR(written->job->schedule));
-}
-
 static void load_rules(struct run *run, struct sched_job *job, const struct sched_revision *revision, struct job_rules *ret) {
   const Model__JobRules none = MODEL__JOB_RULES__INIT, *rules = revision->spec->job ? revision->spec->job : &none;
   *ret = (struct job_rules){.scheduled = *PB_STR(rules->schedule) != 0,
                             .overlap = PB_GET(rules, overlap, MODEL__OVERLAP__OVERLAP_FORBID),
                             .retries = PB_GET(rules, retries, 0),
-                            .reschedule = job->record && may_reschedule(revision), /* never a release command */
+                            .reschedule = job->record && PB_GET(rules, reschedule, true), /* never a release command */
                             .timeout_ms = PB_GET(rules, timeout_ms, 0),
                             .history = PB_GET(rules, history, 20)};
   if (job->rules_of != revision->record) {

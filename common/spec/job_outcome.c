@@ -23,3 +23,8 @@ enum job_outcome job_outcome(const Model__Job *job, const Model__ServiceSpec *sp
 const char *job_outcome_reason(const Model__Job *job, const Model__JobRun *newest) {
   return newest && newest->revision == job->revision ? PB_STR(newest->reason) : "it was stopped before it ran";
 }
+
+/* Docker does not restart the migration of a Compose project either: a second attempt may skip its half-finished work. */
+bool job_is_rescheduled(const Model__ServiceSpec *spec) {
+  return spec->job && PB_GET(spec->job, reschedule, !spec->compose || *PB_STR(spec->job->schedule));
+}

@@ -2,6 +2,8 @@
 #ifndef ORCA_COMMON_SPEC_JOB_OUTCOME_H
 #define ORCA_COMMON_SPEC_JOB_OUTCOME_H
 
+#include <stdbool.h>
+
 #include "proto/model.pb-c.h"
 
 enum job_outcome {
@@ -14,5 +16,8 @@ enum job_outcome {
 enum job_outcome job_outcome(const Model__Job *job, const Model__ServiceSpec *spec, const Model__JobState *state, const Model__JobRun *newest);
 /* Why it has failed: "exit code 1". Borrowed from the run. */
 const char *job_outcome_reason(const Model__Job *job, const Model__JobRun *newest);
+
+/* Returns whether an interrupted run of the job is repeated: its `reschedule` key, or the default. */
+bool job_is_rescheduled(const Model__ServiceSpec *spec);
 
 #endif

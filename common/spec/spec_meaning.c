@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/spec/engines/engine.h"
+#include "common/spec/job_outcome.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/roles.h"
 #include "common/spec/rules/spec_files.h"
@@ -108,6 +109,11 @@ void spec_fill_probe(Model__Probe *probe, uint32_t port) {
 }
 
 void spec_fill_defaults(Model__ServiceSpec *spec) {
+  if (spec->job) {
+    bool reschedule = job_is_rescheduled(spec);
+    PB_SET(spec->job, reschedule, reschedule);
+  }
+
   fill(spec_table_of(spec), &spec->base);
   Model__Probe *const probes[] = {spec->readiness, spec->startup, spec->liveness};
   for (int i = 0; i < 3; i++)
@@ -148,6 +154,8 @@ static void sort_options(Model__ContainerOptions *options) {
  * number, and the rules of the proxy. */
 static Model__ServiceSpec *canonical(const Model__ServiceSpec *spec) {
   Model__ServiceSpec *copy = (Model__ServiceSpec *)pb_clone(&spec->base);
+  pb_free(copy->compose); /* before the defaults, because stored hashes have `reschedule = true` for Compose jobs too */
+  copy->compose = NULL;
   spec_fill_defaults(copy);
   copy->has_replicas = 0;
   copy->replicas = 0;
@@ -157,8 +165,6 @@ static Model__ServiceSpec *canonical(const Model__ServiceSpec *spec) {
   copy->build = NULL;
   pb_free(copy->preview);
   copy->preview = NULL;
-  pb_free(copy->compose);
-  copy->compose = NULL;
   copy->has_replicas_mode = 0;
   copy->replicas_mode = MODEL__REPLICAS_MODE__REPLICAS_FIXED;
   pb_free(copy->scale);
@@ -208,7 +214,7 @@ bool spec_same_rules(const Model__ServiceSpec *a, const Model__ServiceSpec *b) {
   return pb_equal(a->proxy ? &a->proxy->base : NULL, b->proxy ? &b->proxy->base : NULL) &&
          pb_equal(a->compose ? &a->compose->base : NULL, b->compose ? &b->compose->base : NULL) &&
          pb_equal(a->preview ? &a->preview->base : NULL, b->preview ? &b->preview->base : NULL) &&
-         pb_equal(a->build ? &a->build->base : NULL, b->build ? &b->build->base : NULL);
+         pb_equal(a->build ? &a->build->base : NULL, b->build ? &b->build->base : NULL) && job_is_rescheduled(a) == job_is_rescheduled(b);
 }
 
 const char *spec_dependency(const Model__ServiceSpec *spec, size_t n) {

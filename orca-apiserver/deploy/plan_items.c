@@ -102,6 +102,7 @@ static Model__Revision *with_rules(const Model__Revision *current, const Model__
   changed.build = spec->build;
   changed.preview = spec->preview;
   changed.compose = spec->compose;
+  changed.job = spec->job; /* it can differ only in `reschedule`, whose default depends on `compose` */
   shallow.spec = &changed;
   shallow.has_login_inherited = false;
   return (Model__Revision *)(void *)pb_clone(&shallow.base);

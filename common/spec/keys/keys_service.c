@@ -387,9 +387,9 @@ static const struct spec_key service_keys[] = {
              "previous run."},
     {KEY("retries", REACH_NOTHING), .kind = SPEC_INTEGER, .flags = SPEC_OF_JOB, .within = "job", .max = 1000, .otherwise = "0",
      .help = "Number of retries for a failed run, with exponential backoff from 1 second up to 5 minutes."},
-    {KEY("reschedule", REACH_NOTHING), .kind = SPEC_BOOL, .flags = SPEC_OF_JOB, .within = "job", .otherwise = "true",
-     .help = "Restart a run if its node is lost, up to three times in addition to `retries`. Set to `false` for work that must not run twice. "
-             "For a Compose job without a schedule, the default is `false`."},
+    {KEY("reschedule", REACH_NOTHING), .kind = SPEC_BOOL, .flags = SPEC_OF_JOB, .within = "job",
+     .otherwise = "(true; false for a Compose job without a schedule)",
+     .help = "Restart a run if its node is lost, up to three times in addition to `retries`. Set to `false` for work that must not run twice."},
     {KEY("timeout", REACH_NOTHING), .kind = SPEC_DURATION, .flags = SPEC_OF_JOB, .within = "job", .field = "timeout_ms", .min = 1000, .max = MS_MAX,
      .otherwise = "(none)", .help = "Timeout for each attempt, measured from its assignment to a node. The attempt is stopped when it expires."},
     {KEY("history", REACH_NOTHING), .kind = SPEC_INTEGER, .flags = SPEC_OF_JOB, .within = "job", .min = 1, .max = 1000, .otherwise = "20",
