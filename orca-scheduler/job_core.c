@@ -8,6 +8,7 @@
 #include "common/text_elide.h"
 
 #define MAY_HAVE_COMPLETED "the run may have completed, so check its effects before you run it again"
+#define WAS_INTERRUPTED "an earlier attempt was interrupted: check that it left no half-finished work"
 #define AWAITS_NODE "its node cannot be reached: waiting for the result, because the run may have completed"
 
 struct step {
@@ -104,9 +105,13 @@ static void end_run(struct step *s, struct job_run *run, Model__RunState state, 
   record_event(s, event, run->number);
 }
 
+static bool has_retries_left(const struct step *s, const struct job_run *run) {
+  return run->attempts <= s->in->rules.retries + run->rescheduled;
+}
+
 /* Ends an attempt: retries the run, or ends it when no attempts are left. The caller has set the run's reason. */
 static void attempt_failed(struct step *s, struct job_run *run, bool timed_out) {
-  if (run->attempts > s->in->rules.retries + run->rescheduled) {
+  if (!has_retries_left(s, run)) {
     end_run(s, run, timed_out ? MODEL__RUN_STATE__RUN_TIMED_OUT : MODEL__RUN_STATE__RUN_FAILED, timed_out ? JOB_TIMED_OUT : JOB_FAILED);
     return;
   }
@@ -124,6 +129,30 @@ static bool may_reschedule(const struct step *s, const struct job_run *run) {
   return s->in->rules.reschedule && run->rescheduled < JOB_RESCHEDULES;
 }
 
+/* `retries` alone never repeats an interrupted attempt, because the next one may skip its half-finished work. */
+static bool may_repeat_interrupted(const struct step *s, const struct job_run *run) {
+  return may_reschedule(s, run) || (s->in->rules.reschedule && has_retries_left(s, run));
+}
+
+/* Ends an attempt that has no result of its program. The caller has set the run's reason. */
+static void attempt_interrupted(struct step *s, struct job_run *run) {
+  if (!may_repeat_interrupted(s, run)) {
+    end_run(s, run, MODEL__RUN_STATE__RUN_FAILED, JOB_FAILED);
+    return;
+  }
+
+  run->rescheduled += may_reschedule(s, run);
+  attempt_failed(s, run, false);
+}
+
+/* Somebody has deleted the attempt's container or record, so only a run with retries left is repeated. */
+static void attempt_vanished(struct step *s, struct job_run *run) {
+  if (has_retries_left(s, run))
+    attempt_interrupted(s, run);
+  else
+    end_run(s, run, MODEL__RUN_STATE__RUN_FAILED, JOB_FAILED);
+}
+
 /* When an instance on an unreachable node counts as lost. */
 static int64_t lost_at(const struct step *s, const struct job_instance *i) {
   const struct job_run *run = run_of(s, i);
@@ -131,8 +160,7 @@ static int64_t lost_at(const struct step *s, const struct job_instance *i) {
   if (!run || job_run_is_over(run->state))
     return earliest;
 
-  bool is_last_attempt = !may_reschedule(s, run) && run->attempts > s->in->rules.retries + run->rescheduled;
-  if (is_last_attempt)
+  if (!may_repeat_interrupted(s, run))
     return add_delay(i->unreachable_ms, JOB_RESULT_WAIT_MS);
   return i->stranded ? JOB_NEVER : earliest;
 }
@@ -160,7 +188,7 @@ static void update_run(struct step *s, struct job_run *run) {
   if (!i) {
     if (run->instance) { /* its record was deleted */
       set_reason(run, "instance %" PRIu64 " no longer exists", run->instance);
-      attempt_failed(s, run, false);
+      attempt_vanished(s, run);
     }
     return;
   }
@@ -176,13 +204,16 @@ static void update_run(struct step *s, struct job_run *run) {
       run->started_ms = i->started_ms;
     run->changed = true;
     if (i->exit_code == 0) {
-      set_reason(run, "%s", "");
+      set_reason(run, "%s", run->rescheduled ? WAS_INTERRUPTED : "");
       end_run(s, run, MODEL__RUN_STATE__RUN_SUCCEEDED, JOB_SUCCEEDED);
       return;
     }
-    if (i->exit_unknown)
+    if (i->exit_unknown) {
       set_reason(run, "the container no longer exists: " MAY_HAVE_COMPLETED);
-    else if (i->detail && *i->detail)
+      attempt_vanished(s, run);
+      return;
+    }
+    if (i->detail && *i->detail)
       set_reason(run, "%s", i->detail);
     else
       set_reason(run, "exit code %" PRId32, i->exit_code);
@@ -190,8 +221,7 @@ static void update_run(struct step *s, struct job_run *run) {
   } else if (i->lost || i->ended) {
     const char *cause = i->ended ? "its node rebooted, Docker restarted or its container was stopped" : "its node cannot be reached";
     set_reason(run, "%s: " MAY_HAVE_COMPLETED, cause);
-    run->rescheduled += may_reschedule(s, run);
-    attempt_failed(s, run, false);
+    attempt_interrupted(s, run);
   } else if (i->cannot_start && i->tries >= JOB_CANNOT_START) {
     set_reason(run, "cannot be started: %s", i->detail ? i->detail : "");
     attempt_failed(s, run, false);

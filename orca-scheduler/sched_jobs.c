@@ -327,7 +327,10 @@ static void record_job_event(struct run *run, const struct sched_service *servic
     run_record_event(run, service, r->instance, "info", event_kind(r, "job.started", kind), "run %" PRIu64 ", revision %" PRIu64, n, r->revision);
     break;
   case JOB_SUCCEEDED:
-    run_record_event(run, service, r->instance, "info", event_kind(r, "job.succeeded", kind), "run %" PRIu64, n);
+    if (*r->reason)
+      run_record_event(run, service, r->instance, "warn", event_kind(r, "job.succeeded", kind), "run %" PRIu64 ": %s", n, r->reason);
+    else
+      run_record_event(run, service, r->instance, "info", event_kind(r, "job.succeeded", kind), "run %" PRIu64, n);
     break;
   case JOB_FAILED:
     run_record_event(run, service, r->instance, "error", event_kind(r, "job.failed", kind), "run %" PRIu64 ": %s (%" PRIu32 " attempts)", n,

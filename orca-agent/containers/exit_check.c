@@ -24,7 +24,7 @@ bool exit_check_needed(const struct container_context *ctx, const struct agent_a
   if (!i || i->completed || !c->ours || c->state != AGENT_C_EXITED || c->restart == MODEL__RESTART_POLICY__RESTART_ALWAYS)
     return false;
 
-  bool may_run_once = !i->assigned || agent_instance_runs_once(i);
+  bool may_run_once = !i->assigned || agent_instance_checks_failures(i);
   bool may_be_lost = c->exit_code == AGENT_EXIT_LOST && agent_instance_is_job(i);
   return c->exit_code == 0 || may_run_once || may_be_lost;
 }

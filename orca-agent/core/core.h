@@ -370,6 +370,8 @@ uint64_t agent_container_revision(const Node__Assignment *assigned);
 /* Returns the restart policy of the assigned spec, or without one that of the container's label. Always "never" for a job. */
 Model__RestartPolicy agent_instance_restart(const struct agent_instance *i);
 bool agent_instance_runs_once(const struct agent_instance *i); /* see run_once in [service.compose] */
+/* Returns whether an exit with an error must be told from an interruption, because `run_once` and `retries` treat them differently. */
+bool agent_instance_checks_failures(const struct agent_instance *i);
 /* Returns whether it has ended with 0 only because Docker, the machine or the agent stopped it. */
 bool agent_instance_was_interrupted(const struct agent_instance *i);
 bool agent_instance_is_job(const struct agent_instance *i);

@@ -387,8 +387,8 @@ static void on_died(struct agent_step *s, struct agent_instance *i, const struct
   bool wanted = i->want == AGENT_WANT_RUN || i->want == AGENT_WANT_KEEP;
   /* Only an inspection tells whether it ran out of memory, since that event may arrive later, and whether it has ended by itself. */
   bool is_unclear = ev->exit_code == KILLED ? !i->c.oom_killed : !ev->exit_code && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;
-  if ((is_unclear || agent_instance_runs_once(i) || (!i->assigned && i->c.restart == MODEL__RESTART_POLICY__RESTART_NEVER)) && !i->restart_wanted &&
-      wanted) {
+  if ((is_unclear || agent_instance_checks_failures(i) || (!i->assigned && i->c.restart == MODEL__RESTART_POLICY__RESTART_NEVER)) &&
+      !i->restart_wanted && wanted) {
     if (is_assigned_job(i)) { /* also if the container is gone before it is inspected */
       i->ran = true;
       i->recreate = false;

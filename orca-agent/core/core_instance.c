@@ -430,6 +430,11 @@ bool agent_instance_runs_once(const struct agent_instance *i) {
   return spec->compose->run_once && spec_restart(spec) == MODEL__RESTART_POLICY__RESTART_ON_FAILURE;
 }
 
+bool agent_instance_checks_failures(const struct agent_instance *i) {
+  const Model__ServiceSpec *spec = agent_instance_spec(i);
+  return agent_instance_runs_once(i) || (spec && spec->job && spec->job->retries);
+}
+
 Model__RestartPolicy agent_instance_restart(const struct agent_instance *i) {
   if (agent_instance_runs_once(i))
     return MODEL__RESTART_POLICY__RESTART_NEVER;
@@ -440,7 +445,7 @@ Model__RestartPolicy agent_instance_restart(const struct agent_instance *i) {
 
 bool agent_instance_was_interrupted(const struct agent_instance *i) {
   bool may_be_job = i->assigned ? agent_instance_is_job(i) : i->c.restart == MODEL__RESTART_POLICY__RESTART_NEVER;
-  if ((i->last_exit && agent_instance_runs_once(i)) || (i->last_exit == AGENT_EXIT_LOST && may_be_job))
+  if ((i->last_exit && agent_instance_checks_failures(i)) || (i->last_exit == AGENT_EXIT_LOST && may_be_job))
     return !i->failed_by_itself;
 
   return i->exit_handled_ns && i->last_exit == 0 && !i->completed && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS;

@@ -90,10 +90,12 @@ static void judge_job(const struct api_cache *cache, const Model__DeployedServic
   bool awaits_output = outcome == JOB_OUTCOME_FAILED && run && api_run_is_over(run) && !api_run_is_final(cache, run);
   if (!job) {
     decide(v, SUPERSEDED, "removed", "it was removed during the deploy");
-  } else if (outcome != JOB_OUTCOME_OPEN && !awaits_output) {
-    bool failed = outcome == JOB_OUTCOME_FAILED;
-    decide(v, failed ? FAILED : SUCCEEDED, failed ? "failed" : "completed", failed ? job_outcome_reason(job, run) : "");
-    v->held = failed;
+  } else if (outcome == JOB_OUTCOME_SUCCEEDED) {
+    bool is_its_run = run && run->revision == job->revision && run->state == MODEL__RUN_STATE__RUN_SUCCEEDED;
+    decide(v, SUCCEEDED, "completed", is_its_run ? PB_STR(run->reason) : "");
+  } else if (outcome == JOB_OUTCOME_FAILED && !awaits_output) {
+    decide(v, FAILED, "failed", job_outcome_reason(job, run));
+    v->held = true;
   } else {
     const Model__Instance *instance = run ? api_cache_instance(cache, job->project, job->name, run->instance) : NULL;
     const Model__InstanceStatus *status = instance ? api_cache_instance_status(cache, instance) : NULL;
@@ -329,6 +331,9 @@ static void set_result(Model__DeployedService *entry, Model__DeployResult result
   PB_SET(entry, result, result);
   api_set_text(&entry->status, status);
   api_set_text(&entry->reason, reason);
+
+  if (entry->job && result == SUCCEEDED && *reason) /* clients print only the reasons of failures */
+    deploy_add_note(entry, "%s", reason);
 }
 
 static void set_last_result(Model__DeployedService *entry, const struct verdict *v) {

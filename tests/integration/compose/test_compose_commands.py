@@ -3,6 +3,7 @@ import json
 import socket
 import subprocess
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from agent_node import IMAGE, make_image
@@ -81,6 +82,35 @@ def test_an_init_job_runs_again_before_its_dependents(c, tmp_path):
     project.ctl("stop", "--all", "-p", "init", "--yes")
     project.ctl("deploy")
     assert project.sh("web", "busybox cat /at-start") == "run\nrun\n"
+
+
+@pytest.mark.long
+def test_a_restart_policy_does_not_repeat_an_interrupted_job(c, tmp_path):
+    def newest():
+        return json.loads(project.ctl("job", "history", "stopped/migrate", "-o", "json"))["job"]["runs"][0]
+
+    def deploy_and_interrupt():
+        with ThreadPoolExecutor(1) as pool:
+            deploying = pool.submit(c.ctl, "deploy", cwd=project.directory, check=False, timeout=120)
+            job = wait_for(lambda: c.running("stopped/migrate"), 60)[0]["Id"]
+            wait_for(lambda: "migrating" in docker("logs", job), 30)
+            docker("stop", "-t", "5", job)
+            return deploying.result(timeout=120)
+
+    def write(marker, **keys):
+        script = f"[ -e {marker} ] && exit 0; echo >{marker}; trap 'exit 1' TERM; echo migrating; busybox sleep 600 & wait"
+        project.write(migrate=box(script, volumes=["data:/data"], restart="on-failure") | {"x-orca": keys},
+                      web=box(depends_on={"migrate": {"condition": "service_completed_successfully"}}))
+
+    project = Project(c, tmp_path / "stopped")
+    write("/data/first")
+    done = deploy_and_interrupt()
+    assert done.returncode == 1 and "check its effects" in done.stdout + done.stderr, done
+    assert (newest()["state"], newest()["attempts"]) == ("failed", 1) and not c.containers("stopped/web")
+
+    write("/data/second", reschedule=True)
+    done = deploy_and_interrupt()
+    assert done.returncode == 0 and "an earlier attempt was interrupted" in done.stdout + done.stderr, done
 
 
 def test_a_migration_runs_for_an_empty_volume_but_not_after_a_revert(c, tmp_path):

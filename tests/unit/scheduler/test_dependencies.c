@@ -346,6 +346,23 @@ static void an_established_dependency_needs_only_one_ready_instance(void **state
   assert_false(placed(r, "third"));
 }
 
+#define COMPOSE "compose = { name = \"shop-x\" }\n"
+
+static void a_compose_job_is_retried_only_after_its_own_failure(void **state) {
+  struct rig *r = *state;
+  deploy(r, "job", "migrate", 1, 1, COMPOSE "retries = 3");
+  deploy(r, "service", "app", 1, 1, COMPOSE "depends_on = [\"migrate\"]");
+  report(r, "migrate", ended(1, false));
+  assert_int_equal(state_after(r, "app", 2000), STATE(PROGRESSING));
+  assert_int_equal(placed(r, "migrate"), 2);
+
+  Model__InstanceStatus power_cut = ended(255, false);
+  PB_SET(&power_cut, interrupted, true);
+  report(r, "migrate", power_cut);
+  assert_int_equal(state_after(r, "app", 10000), STATE(FAILED));
+  assert_false(placed(r, "app"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
 
 int main(void) {
@@ -365,6 +382,7 @@ int main(void) {
       TEST(what_has_ended_otherwise_fails_at_once),
       TEST(limits_need_not_reserve),
       TEST(an_established_dependency_needs_only_one_ready_instance),
+      TEST(a_compose_job_is_retried_only_after_its_own_failure),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

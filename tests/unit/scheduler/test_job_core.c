@@ -208,7 +208,10 @@ static void a_lost_node_costs_an_attempt(void **state) {
   init(&b, NULL);
   b.in.requested = 1;
   b.in.rules.retries = 1;
+  b.in.rules.reschedule = true;
   step(&b);
+  b.runs[0].attempts += JOB_RESCHEDULES; /* they are used up */
+  b.runs[0].rescheduled = JOB_RESCHEDULES;
   starts(&b, 1);
   step(&b);
   b.instances[0].unreachable_ms = b.now;
@@ -219,7 +222,7 @@ static void a_lost_node_costs_an_attempt(void **state) {
   step(&b);
   assert_int_equal(b.runs[0].state, MODEL__RUN_STATE__RUN_PENDING);
   assert_string_equal(b.runs[0].reason, "its node cannot be reached: the run may have completed, so check its effects before you run it again");
-  b.now += 1000;
+  b.now += JOB_RETRY_MS << JOB_RESCHEDULES;
   step(&b); /* what may still run there is not waited for */
   assert_int_equal(b.runs[0].instance, 2);
   instance(&b, 2)->lost = true;
@@ -638,6 +641,54 @@ static void a_run_waits_for_the_result_of_an_unreachable_node(void **state) {
   }
 }
 
+enum interruption { STOPPED_ON_NODE, NODE_REMOVED, NODE_UNREACHABLE, CONTAINER_DELETED, RECORD_DELETED, INTERRUPTIONS };
+
+static void interrupt_job_with_retries(struct bench *b, bool reschedule, enum interruption how) {
+  init(b, NULL);
+  b->in.requested = 1;
+  b->in.rules.retries = 3;
+  b->in.rules.reschedule = reschedule;
+  step(b);
+  starts(b, 1);
+  step(b);
+
+  struct job_instance *i = instance(b, 1);
+  if (how == STOPPED_ON_NODE || how == CONTAINER_DELETED)
+    ends(b, 1, 255);
+  i->interrupted = how == STOPPED_ON_NODE;
+  i->exit_unknown = how == CONTAINER_DELETED;
+  i->lost = how == NODE_REMOVED;
+  i->unreachable_ms = how == NODE_UNREACHABLE ? b->now : 0;
+  b->instance_count -= how == RECORD_DELETED;
+
+  for (int wait = 0; wait < 2; wait++) {
+    b->now += JOB_RESULT_WAIT_MS;
+    run_until_stable(b);
+  }
+}
+
+static void retries_do_not_repeat_an_interrupted_attempt(void **state) {
+  (void)state;
+  for (enum interruption how = 0; how < INTERRUPTIONS; how++) {
+    struct bench b;
+    interrupt_job_with_retries(&b, false, how);
+    assert_int_equal(b.runs[0].state, MODEL__RUN_STATE__RUN_FAILED);
+    assert_int_equal(b.runs[0].attempts, 1);
+  }
+}
+
+static void a_success_reports_an_earlier_interruption(void **state) {
+  (void)state;
+  for (enum interruption how = 0; how < INTERRUPTIONS; how++) {
+    struct bench b;
+    interrupt_job_with_retries(&b, true, how);
+    ends(&b, 2, 0);
+    step(&b);
+    assert_int_equal(b.runs[0].state, MODEL__RUN_STATE__RUN_SUCCEEDED);
+    assert_non_null(strstr(b.runs[0].reason, "an earlier attempt was interrupted"));
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(one_that_was_asked_for),
@@ -657,6 +708,8 @@ int main(void) {
       cmocka_unit_test(a_job_from_a_year_ahead),
       cmocka_unit_test(times_of_a_clock_that_was_ahead),
       cmocka_unit_test(a_run_waits_for_the_result_of_an_unreachable_node),
+      cmocka_unit_test(retries_do_not_repeat_an_interrupted_attempt),
+      cmocka_unit_test(a_success_reports_an_earlier_interruption),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -278,6 +278,28 @@ static void test_an_exit_reported_before_its_log_lines_is_not_an_interruption(vo
   }
 }
 
+/* A reboot ends a container with SIGTERM, so its exit code looks like a failure of the program. */
+static void test_a_stopped_run_with_retries_has_not_failed(void **state) {
+  (void)state;
+  for (int stopped = 0; stopped < 2; stopped++) {
+    rig_wanted(5, JOB);
+    rig_run_for(5);
+    Model__JobRules *rules = pb_new(&model__job_rules__descriptor);
+    PB_SET(rules, retries, 3);
+    PB_SET(rules, reschedule, false);
+    agent_core_find(&rig.core, "shop/job.1")->assigned->revision->spec->job = rules;
+
+    rig_end(&rig.containers[0], 143);
+    rig.containers[0].interrupted = stopped;
+    rig_run_for(5);
+    rig_report_all();
+
+    assert_int_equal(rig.want[JOB][0].told->phase, MODEL__PHASE__PHASE_EXITED);
+    assert_int_equal(rig.want[JOB][0].told->interrupted, stopped);
+    rig_finish();
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_job_is_never_started_again),
@@ -293,6 +315,7 @@ int main(void) {
       cmocka_unit_test(test_a_short_run_is_pruned_before_its_inspection),
       cmocka_unit_test(test_a_power_cut_interrupts_a_run),
       cmocka_unit_test(test_an_exit_reported_before_its_log_lines_is_not_an_interruption),
+      cmocka_unit_test(test_a_stopped_run_with_retries_has_not_failed),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

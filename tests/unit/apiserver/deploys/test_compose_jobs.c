@@ -46,9 +46,44 @@ static void reschedule_takes_effect_without_a_run(void **state) {
   expect_only_revision(w, false);
 }
 
+static void a_deploy_reports_an_interrupted_attempt(void **state) {
+  struct world *w = *state;
+  deploy_migration(w, ",\"reschedule\":true");
+
+  char key[KEY_MAX], project[] = "shop", name[] = "migrate", reason[] = "an earlier attempt was interrupted";
+  Model__JobRun run = MODEL__JOB_RUN__INIT;
+  run.project = project;
+  run.name = name;
+  run.reason = reason;
+  PB_SET(&run, number, 1);
+  PB_SET(&run, revision, 1);
+  PB_SET(&run, state, MODEL__RUN_STATE__RUN_SUCCEEDED);
+  key_numbered(key, KEY_JOB_RUNS, project, name, 1);
+  put(w, key, &run.base);
+
+  Model__JobState job = MODEL__JOB_STATE__INIT;
+  PB_SET(&job, created_ms, api_cache_job(&w->api.cache, project, name, NULL)->created_ms);
+  PB_SET(&job, succeeded_revision, 1);
+  job.project = project;
+  job.name = name;
+  key_service(key, KEY_JOB_STATE, project, name);
+  put(w, key, &job.base);
+  run_controller(w);
+  end_rollout(w, "web", COMPLETE);
+
+  size_t count;
+  AUTO_FREE const Model__Deploy **all = deploys_by_age(&w->api.cache, &count);
+  const Model__DeployedService *entry = all[0]->services[0];
+  assert_string_equal(entry->name, name);
+  assert_string_equal(entry->status, "completed");
+  assert_int_equal(entry->n_notes, 1);
+  assert_string_equal(entry->notes[0], reason);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(reschedule_takes_effect_without_a_run),
+      TEST(a_deploy_reports_an_interrupted_attempt),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
