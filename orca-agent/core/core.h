@@ -104,6 +104,7 @@ struct agent_instance {
   char attached_to[AGENT_CONTAINER_ID]; /* of an attached one-off: the container whose streams a client has; "": none */
 
   const char *sandbox_stop; /* static; why it is killed and never started again, or NULL */
+  bool may_have_run;        /* its container may have been started; a sandbox does not replace such a container */
 
   bool past_restored; /* the status reported by an earlier process was restored, or there was none */
   bool checked;       /* the assigned spec is valid */

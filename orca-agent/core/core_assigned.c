@@ -5,6 +5,8 @@
 #include "common/bus/pb.h"
 #include "common/logs/last_lines.h"
 #include "common/cleanup.h"
+#include "common/spec/rollout/sandbox_stop.h"
+#include "common/string_match.h"
 #include "orca-agent/core/core_internal.h"
 #include "orca-agent/wasm/wasm_spec.h"
 
@@ -19,6 +21,7 @@ static void restore_past_status(struct agent_step *s, struct agent_instance *i, 
   bool ran_well =
       past->phase == MODEL__PHASE__PHASE_RUNNING && past->started_ms && s->now.wall_ms - past->started_ms >= AGENT_BACKOFF_RESET / NS_PER_MS;
   i->restarts += past->restarts;
+  i->may_have_run |= *PB_STR(past->container_id) || starts_with(PB_STR(past->reason), SANDBOX_STOPPED);
   /* Docker forgets how a container has ended when it restarts. Earlier releases and jobs report no `completed`. */
   if (past->phase == MODEL__PHASE__PHASE_EXITED && agent_instance_restart(i) != MODEL__RESTART_POLICY__RESTART_ALWAYS)
     i->completed |= past->completed || (past->has_exit_code && past->exit_code == 0 && !past->interrupted);
@@ -100,7 +103,7 @@ void agent_instance_assign(struct agent_step *s, struct agent_instance *i, const
   if (want == AGENT_WANT_STOP && i->gone) /* the master asks again: report the removal again */
     i->gone = false;
   if (other) {
-    i->prepared = i->ran = false;
+    i->prepared = i->ran = i->may_have_run = false;
     i->reassigned = true;
     i->failure.failures = 0;
     if (!i->c.id[0] || !agent_instance_is_of_assigned(i)) {

@@ -1,4 +1,5 @@
 /* Chooses the next action of one instance from its assignment and its container's state (see the table in core.h). */
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -415,6 +416,7 @@ static void start(struct agent_step *s, struct agent_instance *i) {
   i->next_try = 0;
   i->forced_restart = false;
   i->c.oom_killed = false;
+  i->may_have_run = true;
   begin_op(s, i, AGENT_OP_START);
 }
 
@@ -486,6 +488,15 @@ static void restart_or_finish(struct agent_step *s, struct agent_instance *i) {
   }
 }
 
+/* A replacement would start on half-migrated data, and nothing would show that it is the second container. */
+static void stop_sandbox_after_loss(struct agent_step *s, struct agent_instance *i) {
+  struct agent_instance *reported = agent_core_instance_of(s->core, i); /* a sidecar has no status of its own */
+  assert(reported);
+
+  i->sandbox_stop = reported->sandbox_stop = "one of its containers no longer exists";
+  agent_instance_reconcile(s, reported);
+}
+
 static void run_instance(struct agent_step *s, struct agent_instance *i) {
   /* A container that runs goes on without it: a deleted service has no revisions any more while its instances drain. */
   bool runs = i->c.state == AGENT_C_RUNNING || i->c.state == AGENT_C_UNKNOWN;
@@ -500,6 +511,9 @@ static void run_instance(struct agent_step *s, struct agent_instance *i) {
   if (agent_instance_is_job(i) &&
       (i->c.state == AGENT_C_RUNNING || i->c.state == AGENT_C_EXITED || (i->c.state == AGENT_C_BROKEN && i->c.started_ns)))
     i->ran = true;
+  if (i->c.state != AGENT_C_NONE && i->c.state != AGENT_C_UNKNOWN)
+    i->may_have_run = i->c.state == AGENT_C_RUNNING || i->c.started_ns;
+
   switch (i->c.state) {
   case AGENT_C_UNKNOWN:
     if (!in_backoff(s, i) || i->delay_restored)
@@ -509,6 +523,8 @@ static void run_instance(struct agent_step *s, struct agent_instance *i) {
   case AGENT_C_NONE:
     if (i->ran || i->completed) /* these run only once, even if their container was removed */
       agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_EXITED, "the container no longer exists");
+    else if (i->may_have_run && project_is_sandbox(i->project))
+      stop_sandbox_after_loss(s, i);
     else if (i->want == AGENT_WANT_RUN)
       create(s, i);
     return;

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/sandbox_name.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-agent/core/core_internal.h"
@@ -62,6 +63,22 @@ static bool is_named(const Model__ServiceSpec *spec, const char *name) {
   return false;
 }
 
+/* A rehearsal must learn of a sidecar's second start, even if the agent has restarted meanwhile. */
+static void restore_sandbox_sidecar(struct agent_step *s, struct agent_instance *sidecar, const Model__InstanceStatus *past) {
+  for (size_t n = 0; past && n < past->n_containers; n++) {
+    const Model__ContainerStatus *own = past->containers[n];
+    if (strcmp(PB_STR(own->name), sidecar->sidecar) != 0)
+      continue;
+
+    sidecar->may_have_run |= own->phase == MODEL__PHASE__PHASE_STARTING || own->phase == MODEL__PHASE__PHASE_RUNNING || *PB_STR(own->ended_by);
+    if (own->restarts && *PB_STR(own->ended_by) && !sidecar->ended_ms) {
+      sidecar->restarts += own->restarts;
+      sidecar->ended_ms = s->now.wall_ms;
+      agent_copy(sidecar->ended_by, sizeof sidecar->ended_by, own->ended_by);
+    }
+  }
+}
+
 static void assign(struct agent_step *s, struct agent_instance *i, size_t n) {
   const Model__ServiceSpec *spec = agent_instance_spec(i);
   const char *name = PB_STR(spec->containers[n]->name);
@@ -82,7 +99,10 @@ static void assign(struct agent_step *s, struct agent_instance *i, size_t n) {
       if (strcmp(PB_STR(a.containers[k]->key), name) == 0)
         a.image = a.containers[k]->value;
     sidecar->assigned_seq = s->core->seq;
+    bool restores = !sidecar->past_restored && project_is_sandbox(i->project);
     agent_instance_assign(s, sidecar, &a);
+    if (restores)
+      restore_sandbox_sidecar(s, sidecar, i->assigned->status);
   }
   pb_free(own);
 }

@@ -35,9 +35,10 @@ bool api_desired_pending(const struct api_desired *d) {
   return d->full || d->cluster || d->overlay || d->volume_tasks || d->dirty.count;
 }
 
-/* What an agent needs to know after its own restart: how often the instance was restarted and how it ended; for a job, that it was started. */
+/* What an agent needs to know after its own restart: how often the instance was restarted and how it ended; for a job or a sandbox, that it was
+ * started. */
 static void add_past(Node__Assignment *a, const Model__InstanceStatus *status) {
-  if (!status || (!status->restarts && !status->ended_ms && !PB_GET(a->instance, job, false)))
+  if (!status || (!status->restarts && !status->ended_ms && !PB_GET(a->instance, job, false) && !project_is_sandbox(PB_STR(a->instance->project))))
     return;
   a->status = xmalloc(sizeof *a->status);
   *a->status = *status;

@@ -1,4 +1,4 @@
-/* How an agent reports that it has killed a sandbox's instance to protect a disk. Threads: any. */
+/* How an agent reports that it has stopped a sandbox's instance, to protect a disk or because a container was lost. Threads: any. */
 #ifndef ORCA_COMMON_SPEC_ROLLOUT_SANDBOX_STOP_H
 #define ORCA_COMMON_SPEC_ROLLOUT_SANDBOX_STOP_H
 

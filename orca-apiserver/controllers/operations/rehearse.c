@@ -15,6 +15,7 @@
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/service_startup.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define SANDBOX(phase) MODEL__SANDBOX_PHASE__SANDBOX_##phase
 #define LOG_LINES 30u
@@ -169,6 +170,22 @@ static bool has_settled(const struct attempt *a, Model__RehearsedService *report
   return !startup.instance || !status || !min_ready_ms || a->round->now_ms - status->ready_since_ms >= min_ready_ms;
 }
 
+/* instances: receives the running instance of each service; may be NULL. */
+static bool all_have_settled(const struct attempt *a, const Model__Instance **instances) {
+  for (size_t i = 0; i < a->sandbox->n_services; i++) {
+    const Model__Instance *instance = NULL;
+    if (report_of(a, i)->job)
+      continue;
+
+    /* Without its agent, the last reported status says nothing about the container. */
+    if (!node_can_work(a->round->cache, sandbox_node_of(a->sandbox, a->sandbox->services[i])) || !has_settled(a, report_of(a, i), &instance))
+      return false;
+    if (instances)
+      instances[i] = instance;
+  }
+  return true;
+}
+
 static void run_smoke_test(const struct attempt *a, Model__RehearsedService *report, const Model__ServiceSpec *spec,
                            const Model__Instance *instance) {
   Model__OperationStep *step = step_of(a, REHEARSAL_STEP_SMOKE_TEST, report);
@@ -205,9 +222,8 @@ static void check(const struct attempt *a) {
   const Model__Instance *instances[SANDBOX_SERVICES_MAX] = {0};
   assert(a->sandbox->n_services <= SANDBOX_SERVICES_MAX);
 
-  for (size_t i = 0; i < a->sandbox->n_services; i++)
-    if (!report_of(a, i)->job && !has_settled(a, report_of(a, i), &instances[i]))
-      return;
+  if (!all_have_settled(a, instances))
+    return;
 
   for (size_t i = 0; i < a->sandbox->n_services; i++) {
     Model__RehearsedService *report = report_of(a, i);
@@ -222,6 +238,11 @@ static void check(const struct attempt *a) {
 
 /* ---- logs ---- */
 
+static char *unreachable_reason(const Model__RehearsedService *report, const Model__Instance *instance, const char *error) {
+  return xasprintf("%s/%s became unreachable in the sandbox on %s (%s): check `orcactl nodes`, then retry", report->project, report->name,
+                   instance->node, error);
+}
+
 /* A node that fails with a dependency also makes the change fail, often before the cluster detects it. Returns false while it waits for the node. */
 static bool confirm_failure(const struct attempt *a, const Model__RehearsedService *dependency) {
   const Model__Instance *instance = service_instance(a, dependency->name);
@@ -230,8 +251,7 @@ static bool confirm_failure(const struct attempt *a, const Model__RehearsedServi
 
   struct task_result probe = task_log(a->round->tasks, a->operation, instance, LOG_LINES);
   if (probe.state == TASK_FAILED) {
-    AUTO_FREE char *reason = xasprintf("%s/%s became unreachable in the sandbox on %s (%s): check `orcactl nodes`, then retry", dependency->project,
-                                       dependency->name, instance->node, probe.error);
+    AUTO_FREE char *reason = unreachable_reason(dependency, instance, probe.error);
     rehearsal_reject(a->operation, REHEARSAL(INCONCLUSIVE), reason);
   }
   return probe.state != TASK_PENDING;
@@ -255,6 +275,10 @@ static bool complete_report(const struct attempt *a, Model__RehearsedService *re
     return false;
   if (log.state == TASK_FAILED)
     rehearsal_add_note(a->operation, "the log of %s/%s is unavailable: %s", report->project, report->name, log.error);
+  if (log.state == TASK_FAILED && !report->job && !a->operation->rehearsal->has_result) { /* the cluster may not have detected a failed agent yet */
+    AUTO_FREE char *reason = unreachable_reason(report, instance, log.error);
+    rehearsal_reject(a->operation, REHEARSAL(INCONCLUSIVE), reason);
+  }
 
   store_log(a, &report->log, log.log, strlen(log.log));
   PB_SET(report, ready, state == OPERATION(SUCCEEDED));
@@ -278,6 +302,9 @@ static void collect_logs(const struct attempt *a) {
       return;
 
   Model__RehearsalWork *work = a->operation->rehearsal;
+  if (!work->has_result && !all_have_settled(a, NULL)) /* a container may have ended since the check */
+    return;
+
   struct err err; /* a write can fail before the node has reported the full disk */
   if (work->result == REHEARSAL(FAILED) && sandbox_check_not_stopped(a->round->cache, a->project->name, &err) < 0)
     rehearsal_reject(a->operation, REHEARSAL(INCONCLUSIVE), err.msg);
@@ -419,10 +446,10 @@ static void follow_sandbox(const struct operation_round *round) {
   }
 
   const struct attempt attempt = {round, round->operation, project, project->sandbox};
-  if (phase_is(round, REHEARSAL_PHASE_LOGS))
-    collect_logs(&attempt);
-  else if (project->sandbox->phase == SANDBOX(FAILED))
+  if (project->sandbox->phase == SANDBOX(FAILED) && !work->has_result)
     reject_failed_sandbox(&attempt);
+  else if (phase_is(round, REHEARSAL_PHASE_LOGS))
+    collect_logs(&attempt);
   else if (phase_is(round, REHEARSAL_PHASE_START))
     follow_start(&attempt);
   else

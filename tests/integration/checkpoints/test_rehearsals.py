@@ -5,7 +5,7 @@ import pathlib
 import shutil
 import signal
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 from backups import PROGRAMS, container, in_background, read, write
@@ -436,6 +436,32 @@ def test_a_crash_of_a_one_shot_service_or_sidecar_fails_it(cluster):
     assert plan(cluster, app() + container_table(one_shot, "exit 0"))["rehearsal"]["result"] == "passed"
     assert "only on a later attempt" in plan(cluster, app() + container_table(one_shot, crashes_once))["error"]
     assert "sidecar migrate" in plan(cluster, app() + container_table("[[service.containers]]", f"{crashes_once}; sleep 999"))["error"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("probe", ['readiness = { path = "/words" }', ""])
+def test_a_container_that_is_deleted_while_its_agent_is_down_cannot_pass(cluster, probe):
+    def migrating():
+        names = docker("ps", "--format", "{{.Names}}", "--filter", f"label=orca.cluster={c.id}", "--filter", "label=orca.service=app").split()
+        return [name for name in names if "orca-sandbox--" in name and "migrating" in docker("logs", name, check=False)]
+
+    c = cluster
+    in_production(c, app())
+    skips_when_repeated = "test -e /data/half || { echo >/data/half; sleep 1; echo migrating; sleep 600; }"
+
+    with ThreadPoolExecutor(1) as pool:
+        planning = pool.submit(plan, c, app(start=skips_when_repeated, more=probe))
+        name = wait_for(migrating, 120, every=0.2)[0]
+        c.kill("agent", signal.SIGSTOP)
+        try:
+            docker("rm", "-f", name)
+            wait([planning], timeout=8)  # longer than a service must stay ready
+        finally:
+            c.kill("agent")
+        operation = planning.result(timeout=200)
+
+    assert operation["rehearsal"]["result"] == "could_not_rehearse", operation
+    wait_until_clean(c)
 
 
 @pytest.mark.long
