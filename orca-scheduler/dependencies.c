@@ -7,6 +7,7 @@
 #include "common/mutant.h"
 #include "common/spec/engines/server_spec.h"
 #include "common/spec/job_outcome.h"
+#include "common/spec/rollout/new_volume.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
 #include "orca-scheduler/checkpoint_wait.h"
@@ -141,11 +142,46 @@ static bool awaits_rerun(const struct sched_service *service, const struct sched
   return dependencies_is_rolling_out(service) && outcome_of(other) == JOB_OUTCOME_OPEN;
 }
 
+/* revision may be NULL. */
+static bool has_new_volume(const struct sched_state *state, const char *project, const struct sched_revision *revision, int64_t since_ms) {
+  for (size_t i = 0; revision && i < revision->spec->n_volumes; i++) {
+    const struct sched_volume *volume = sched_volumes_find(&state->volumes, project, revision->spec->volumes[i]->source);
+    if (volume && volume_is_new_since(volume->itself, since_ms))
+      return true;
+  }
+  return false;
+}
+
+/* Returns whether the job is a Compose init job whose last success prepared data that is gone, and whose rerun has not succeeded. */
+static bool has_lost_its_work(const struct sched_state *state, const struct sched_service *job) {
+  const Model__JobState *past = job_state_of(job);
+  if (!past || !past->succeeded_revision || outcome_of(job) == JOB_OUTCOME_SUCCEEDED)
+    return false;
+
+  const struct sched_revision *current = sched_service_revision(job, job_of(job)->revision);
+  if (!current || !current->spec->compose || *PB_STR(current->spec->job->schedule))
+    return false;
+
+  /* A volume that only the failed revision mounts has never held that work. */
+  const struct sched_revision *succeeded = sched_service_revision(job, past->succeeded_revision);
+  const struct sched_revision *revision = succeeded ? succeeded : current;
+  if (has_new_volume(state, job->project, revision, past->last_success_ms))
+    return true;
+
+  for (size_t n = 0; spec_dependency(revision->spec, n); n++) {
+    const struct sched_service *other = sched_state_referenced(state, job->project, spec_dependency(revision->spec, n));
+    if (other && other->record &&
+        has_new_volume(state, other->project, sched_service_revision(other, other->record->revision), past->last_success_ms))
+      return true;
+  }
+  return false;
+}
+
 /* n: as for spec_dependency(). */
 static bool is_met(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision, size_t n,
                    const struct sched_service *other) {
   bool was_complete = has_been_complete(service, revision), by_start = n >= revision->spec->n_depends_on;
-  if (!by_start && awaits_rerun(service, revision, other))
+  if (!by_start && (awaits_rerun(service, revision, other) || has_lost_its_work(state, other)))
     return false;
   if (is_simulated_job(state, other) || (was_complete && (by_start || job_of(other))) || MUTANT(START_OUT_OF_ORDER))
     return true;

@@ -4,7 +4,8 @@
  *   depends_on     all its instances are ready or completed  a run of its current revision has succeeded
  *   starts_after   one of its containers was started         likewise
  *
- * A revision that has been complete once waits only for the services of depends_on: a restart or a move does not repeat the rest. Threads: none. */
+ * A revision that has been complete once waits only for the services of depends_on: a restart or a move does not repeat the rest. It does wait
+ * for a Compose job that must prepare a new or reset volume. Threads: none. */
 #ifndef ORCA_SCHEDULER_DEPENDENCIES_H
 #define ORCA_SCHEDULER_DEPENDENCIES_H
 

@@ -3,30 +3,12 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/rollout/new_volume.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
-#include "orca-apiserver/state/volumes/volume_requests.h"
-
-/* After a move, restore, revert or failover, the content was prepared before. */
-static bool is_new_since(const Model__VolumeRecord *volume, int64_t ms) {
-  if (!volume_exists(volume))
-    return volume != NULL;
-  if (volume->created_ms > ms)
-    return true;
-
-  const Model__VolumeOperation *last = volume->last_operation;
-  if (!last || last->work != MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH || *PB_STR(last->error) || last->requested_ms <= ms)
-    return false;
-  if (volume->storage == MODEL__VOLUME_STORAGE__STORAGE_DOCKER)
-    return last->fill == MODEL__VOLUME_FILL__FILL_EMPTY;
-
-  /* A reset does not fill a host path or a driver's storage. */
-  const Model__VolumeCopy *copy = volume_copy(volume, last->copy);
-  return copy && strcmp(PB_STR(copy->origin), VOLUME_ORIGIN_EMPTY) == 0;
-}
 
 static bool has_new_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, int64_t ms) {
   for (size_t i = 0; spec && i < spec->n_volumes; i++)
-    if (is_new_since(volume_get(cache, spec->project, spec->volumes[i]->source, "", NULL), ms))
+    if (volume_is_new_since(volume_get(cache, spec->project, spec->volumes[i]->source, "", NULL), ms))
       return true;
   return false;
 }

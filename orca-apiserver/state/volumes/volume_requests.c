@@ -6,6 +6,7 @@
 #include "common/bus/pb.h"
 #include "common/mutant.h"
 #include "common/spec/spec_table.h"
+#include "common/spec/rollout/new_volume.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_links.h"

@@ -6,8 +6,6 @@
 
 #include "orca-apiserver/state/volumes/volume_operation.h"
 
-#define VOLUME_ORIGIN_EMPTY "began empty" /* VolumeCopy.origin after a reset */
-
 /* Fails if the volume is a host path that must not be overwritten. */
 int volume_check_host_path(const struct api_cache *cache, const Model__VolumeRecord *record, struct err *err);
 /* Adds an opened record to an operation, with a new copy on that operation's node. */

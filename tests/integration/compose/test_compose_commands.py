@@ -127,6 +127,25 @@ def test_a_migration_runs_for_an_empty_volume_but_not_after_a_revert(c, tmp_path
     assert "running now" not in project.ctl("deploy")
 
 
+@pytest.mark.long
+def test_dependents_do_not_start_after_a_failed_rerun(c, tmp_path):
+    init = box("[ ! -e /state/ran ] && echo >/state/ran", volumes=["data:/data", "state:/state"]) | {"x-orca": {}}
+    web = box(volumes=["data:/data"], depends_on={"init": {"condition": "service_completed_successfully"}})
+    project = Project(c, tmp_path / "rerun")
+    (project.directory / "compose.yaml").write_text(json.dumps({"services": {"init": init, "web": web}, "volumes": {"data": {}, "state": {}}}))
+    project.ctl("deploy")
+
+    project.ctl("stop", "--all", "-p", "rerun", "--yes")
+    project.ctl("volume", "reset", "rerun/data", "--yes")
+    done = c.ctl("deploy", cwd=project.directory, check=False, timeout=120)
+    assert done.returncode == 1 and "job init failed" in done.stdout + done.stderr, done
+    assert not c.running("rerun/web")
+
+    project.ctl("volume", "reset", "rerun/state", "--yes")
+    project.ctl("deploy")
+    assert c.running("rerun/web")
+
+
 def test_orphans_are_reported(c, tmp_path):
     project = Project(c, tmp_path / "orphans", web=box(), old=box())
     project.ctl("deploy")

@@ -363,6 +363,81 @@ static void a_compose_job_is_retried_only_after_its_own_failure(void **state) {
   assert_false(placed(r, "app"));
 }
 
+/* fill: how the last operation of shop/data, which has just ended, made its active copy. */
+static void switch_volume(struct rig *r, Model__VolumeFill fill) {
+  Model__VolumeRecord record = *sched_volumes_find(&sched_core_state(r->core)->volumes, "shop", "data")->itself;
+  Model__VolumeOperation operation = MODEL__VOLUME_OPERATION__INIT;
+  r->now += MINUTE;
+  PB_SET(&operation, work, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH);
+  PB_SET(&operation, fill, fill);
+  PB_SET(&operation, requested_ms, r->now);
+  record.last_operation = &operation;
+
+  rig_put(r, KEY_VOLUMES "shop/data", &record.base);
+  r->now += MINUTE;
+}
+
+#define DATA "volumes = [\"data:/data\"]\n"
+#define AFTER_INIT COMPOSE "depends_on = [\"init\"]"
+
+/* The job succeeds, and app runs. db_keys: of the service that the job depends on. */
+static void initialize(struct rig *r, const char *job_keys, const char *db_keys) {
+  rig_put_volume(r, "data", "n1", MODEL__VOLUME_STATE__VOLUME_READY);
+  deploy(r, "service", "db", 1, 1, db_keys);
+  serve(r, "db");
+  deploy(r, "job", "init", 1, 1, job_keys);
+  deploy(r, "service", "app", 1, 1, AFTER_INIT);
+  report(r, "init", ended(0, false));
+  serve(r, "app");
+
+  r->now += JOB_LAST_LINES_MS;
+  rig_run(r);
+  rig_delete(r, "/instance-status/shop/init/0000000001");
+}
+
+static void fail_rerun_after_reset(struct rig *r, const char *job_keys, const char *db_keys) {
+  initialize(r, job_keys, db_keys);
+  switch_volume(r, MODEL__VOLUME_FILL__FILL_EMPTY);
+  deploy(r, "job", "init", 2, 2, job_keys);
+  deploy(r, "service", "app", 1, 2, AFTER_INIT);
+  report(r, "init", ended(1, false));
+  assert_int_equal(placed(r, "app"), 1);
+  assert_string_equal(rig_service(r, "app")->rollout->reason, "job init failed: exit code 1");
+
+  rig_delete(r, "/instances/shop/app/0000000001");
+  rig_delete(r, "/instance-status/shop/app/0000000001");
+  state_after(r, "app", MINUTE);
+  assert_false(placed(r, "app"));
+}
+
+static void a_failed_rerun_after_a_reset_holds_dependents_until_a_success(void **state) {
+  struct rig *r = *state;
+  fail_rerun_after_reset(r, COMPOSE DATA, "");
+
+  rig_delete(r, "/instance-status/shop/init/0000000002");
+  deploy(r, "job", "init", 2, 3, COMPOSE DATA);
+  report(r, "init", ended(0, false));
+  assert_true(placed(r, "app"));
+}
+
+static void a_reverted_reset_of_the_database_releases_dependents(void **state) {
+  struct rig *r = *state;
+  fail_rerun_after_reset(r, COMPOSE "depends_on = [\"db\"]", DATA);
+
+  switch_volume(r, MODEL__VOLUME_FILL__FILL_NONE);
+  assert_true(placed(r, "app"));
+}
+
+static void a_failed_job_on_prepared_data_does_not_block_a_restart(void **state) {
+  struct rig *r = *state;
+  initialize(r, COMPOSE DATA, "");
+  deploy(r, "job", "init", 2, 2, COMPOSE DATA);
+  report(r, "init", ended(1, false));
+
+  deploy(r, "service", "app", 1, 2, AFTER_INIT);
+  assert_int_equal(placed(r, "app"), 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
 
 int main(void) {
@@ -383,6 +458,9 @@ int main(void) {
       TEST(limits_need_not_reserve),
       TEST(an_established_dependency_needs_only_one_ready_instance),
       TEST(a_compose_job_is_retried_only_after_its_own_failure),
+      TEST(a_failed_rerun_after_a_reset_holds_dependents_until_a_success),
+      TEST(a_reverted_reset_of_the_database_releases_dependents),
+      TEST(a_failed_job_on_prepared_data_does_not_block_a_restart),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,15 @@
+/* Decides whether a volume lacks the work of a Compose init job. Threads: pure functions. */
+#ifndef ORCA_COMMON_SPEC_ROLLOUT_NEW_VOLUME_H
+#define ORCA_COMMON_SPEC_ROLLOUT_NEW_VOLUME_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proto/model.pb-c.h"
+
+#define VOLUME_ORIGIN_EMPTY "began empty" /* VolumeCopy.origin after a reset */
+
+/* Returns whether the volume was created or reset after that time, or has been removed. volume may be NULL. */
+bool volume_is_new_since(const Model__VolumeRecord *volume, int64_t ms);
+
+#endif
