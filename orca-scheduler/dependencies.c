@@ -5,7 +5,6 @@
 
 #include "common/bus/pb.h"
 #include "common/mutant.h"
-#include "common/spec/engines/server_spec.h"
 #include "common/spec/job_outcome.h"
 #include "common/spec/rollout/new_volume.h"
 #include "common/spec/spec.h"
@@ -64,23 +63,19 @@ static uint32_t needed_instances(const struct sched_service *service, bool clien
   return needs_count(service->record);
 }
 
-/* Earlier releases recorded an exited database server as completed. */
-static bool has_done_its_work(const struct sched_instance *instance) {
-  if (!sched_instance_has_completed(instance))
-    return false;
-
-  const struct sched_revision *revision = sched_service_revision(instance->service, instance->record->revision);
-  return !revision || !spec_is_server(revision->spec);
+/* An exited server is recorded as completed if an earlier release saw its exit, or if its dependents were deployed later. */
+static bool has_done_its_work(const struct sched_state *state, const struct sched_instance *instance) {
+  return sched_instance_has_completed(state, instance) && !sched_instance_is_server(state, instance);
 }
 
 /* only_new: instances that a rollout is about to stop do not count. A job's run would not survive the gap, and a client's new revision must not
  * overtake a rollout that still waits to stop them. */
-static bool is_ready(const struct sched_service *service, uint32_t needed, bool only_new) {
+static bool is_ready(const struct sched_state *state, const struct sched_service *service, uint32_t needed, bool only_new) {
   uint32_t ready = 0;
   for (size_t i = 0; i < service->instance_count; i++) {
     const struct sched_instance *instance = service->instances[i];
     const Model__InstanceStatus *status = sched_instance_status(instance);
-    ready += is_replica(instance) && ((status && status->ready) || has_done_its_work(instance)) && !(only_new && is_about_to_stop(instance));
+    ready += is_replica(instance) && ((status && status->ready) || has_done_its_work(state, instance)) && !(only_new && is_about_to_stop(instance));
   }
   return ready >= (needed ? needed : 1);
 }
@@ -191,7 +186,7 @@ static bool is_met(const struct sched_state *state, const struct sched_service *
     return has_started(other);
   if (!other->record)
     return outcome_of(other) == JOB_OUTCOME_SUCCEEDED;
-  return is_ready(other, needed_instances(other, was_complete), revision->spec->job || !was_complete);
+  return is_ready(state, other, needed_instances(other, was_complete), revision->spec->job || !was_complete);
 }
 
 /* The first that the revision waits for; NULL: none, or one that does not exist. */

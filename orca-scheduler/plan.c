@@ -229,7 +229,8 @@ static void add_stranded_steps(struct sched_plan *plan, const char *name) {
   const struct place_node *node = place_node_find(&sched_core_state(plan->core)->nodes, name);
   for (const struct sched_instance *i = node ? node->first_instance : NULL; i; i = i->next_on_node) {
     char id[INSTANCE_ID_MAX];
-    if (is_terminating(i->record) || PB_GET(i->record, job, 0) || sched_instance_has_completed(i) || node_loss_may_move(i->counted_as))
+    if (is_terminating(i->record) || PB_GET(i->record, job, 0) || sched_instance_has_completed(sched_core_state(plan->core), i) ||
+        node_loss_may_move(i->counted_as))
       continue;
     instance_id(id, i->service->project, i->service->name, i->number);
     add_step(plan, "blocked", id, name,

@@ -269,7 +269,7 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
     ret->reported = true;
     ret->look_again_ms = seen_by;
   }
-  if (sched_instance_has_completed(instance))
+  if (sched_instance_has_completed(&core->state, instance))
     describe_completed(revision, by_anchor, ret);
   if (!instance->was_available && revision && ret->restarts >= ROLLOUT_CRASHES &&
       dependencies_excuse_crashes(&core->state, instance->service, revision, now))
@@ -555,7 +555,7 @@ static bool advance(struct run *run, struct sched_service *service, struct rollo
 }
 
 /* Returns whether an instance that the scheduler is stopping has already completed, so that its replacement need not run. */
-static bool has_completed_late(const struct sched_instance *instance) {
+static bool has_completed_late(const struct sched_state *state, const struct sched_instance *instance) {
   const Model__Instance *record = instance->record;
   const Model__Service *service = instance->service->record;
   if (!record || record->job || record->member || record->completed || record->desired == MODEL__DESIRED__DESIRED_RUN || instance->orphan)
@@ -565,14 +565,14 @@ static bool has_completed_late(const struct sched_instance *instance) {
   if (service->replicas_mode == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE) /* Each node must run its own instance. */
     return false;
 
-  return sched_instance_has_completed(instance) && !reruns_with_anchor(instance->counted_as);
+  return sched_instance_has_completed(state, instance) && !reruns_with_anchor(instance->counted_as);
 }
 
 /* Keeps one such instance as completed, which makes its replacement surplus. Returns whether there was one. */
 static bool keep_late_completion(struct run *run, struct sched_service *service) {
   for (size_t i = 0; i < service->instance_count; i++) {
     struct sched_instance *instance = service->instances[i];
-    if (!has_completed_late(instance))
+    if (!has_completed_late(run->state, instance))
       continue;
 
     PB_SET(instance->record, desired, MODEL__DESIRED__DESIRED_RUN);

@@ -11,6 +11,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/engines/server_spec.h"
 #include "common/spec/node_faults.h"
+#include "common/spec/rollout/awaited_server.h"
 #include "common/cron/zone.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/sched_state_internal.h"
@@ -414,11 +415,33 @@ bool sched_instance_is_held(const struct sched_instance *instance) {
   return status && status->awaits_seed;
 }
 
-bool sched_instance_has_completed(const struct sched_instance *instance) {
+static const struct sched_revision *deployed_revision(const struct sched_service *service) {
+  if (service->record)
+    return sched_service_revision(service, service->record->revision);
+  return service->job && service->job->record ? sched_service_revision(service, service->job->record->revision) : NULL;
+}
+
+bool sched_instance_is_server(const struct sched_state *state, const struct sched_instance *instance) {
+  const struct sched_revision *revision = sched_service_revision(instance->service, instance->record->revision);
+  if (!revision)
+    return false;
+  if (spec_is_server(revision->spec))
+    return true;
+
+  for (size_t i = 0; i < state->count; i++) {
+    const struct sched_service *other = state->list[i];
+    const struct sched_revision *dependent = strcmp(other->project, instance->service->project) == 0 ? deployed_revision(other) : NULL;
+    if (dependent && spec_is_awaited_as_server(revision->spec, dependent->spec))
+      return true;
+  }
+  return false;
+}
+
+bool sched_instance_has_completed(const struct sched_state *state, const struct sched_instance *instance) {
   const Model__InstanceStatus *status = sched_instance_status(instance);
   if (!status || !status->completed)
     return instance->record && instance->record->completed;
-  return instance->record->completed || (instance->counted_as && !spec_is_server(instance->counted_as->spec) && !instance->record->loading);
+  return instance->record->completed || (instance->counted_as && !instance->record->loading && !sched_instance_is_server(state, instance));
 }
 
 struct sched_instance *sched_state_add(struct sched_state *state, struct sched_service *service, uint64_t number, Model__Instance *record) {

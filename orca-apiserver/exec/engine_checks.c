@@ -7,7 +7,7 @@
 #include "orca-apiserver/access/quoted_output.h"
 #include "orca-apiserver/exec/command_output.h"
 #include "orca-apiserver/rest/calls.h"
-#include "orca-apiserver/state/service_startup.h"
+#include "orca-apiserver/state/dependencies/service_startup.h"
 
 #define RETRY NS_PER_SEC
 #define CHECK_TIMEOUT (INT64_C(12) * 3600 * NS_PER_SEC)

@@ -12,7 +12,7 @@
 #include "common/spec/volume_record.h"
 #include "orca-apiserver/deploy/previews/preview_database.h"
 #include "orca-apiserver/state/records.h"
-#include "orca-apiserver/state/service_startup.h"
+#include "orca-apiserver/state/dependencies/service_startup.h"
 
 #define OOM_KILL_FIRST 1000
 #define DISPOSAL_GRACE_MS 1000

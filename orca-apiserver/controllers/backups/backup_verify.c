@@ -8,7 +8,7 @@
 #include "orca-apiserver/access/quoted_output.h"
 #include "orca-apiserver/controllers/backups/backup_results.h"
 #include "orca-apiserver/sandboxes/sandbox.h"
-#include "orca-apiserver/state/service_startup.h"
+#include "orca-apiserver/state/dependencies/service_startup.h"
 
 #define OWNER_PREFIX "verify "
 #define FAILURE_ADVICE "List the services that it needs in depends_on; if it needs the internet, set verify = \"files\" in [service.backup]"

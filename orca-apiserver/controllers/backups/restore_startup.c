@@ -5,7 +5,7 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/access/quoted_output.h"
-#include "orca-apiserver/state/service_startup.h"
+#include "orca-apiserver/state/dependencies/service_startup.h"
 
 bool restore_startup_applies(const Model__Backup *record) {
   return !record->restore->error && !record->restore->n_lost_volumes && !project_is_sandbox(record->project);

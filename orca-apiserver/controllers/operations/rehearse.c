@@ -14,7 +14,7 @@
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/route_claims.h"
-#include "orca-apiserver/state/service_startup.h"
+#include "orca-apiserver/state/dependencies/service_startup.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define SANDBOX(phase) MODEL__SANDBOX_PHASE__SANDBOX_##phase

@@ -7,7 +7,7 @@
 #include "orca-apiserver/controllers/sandboxes/sandbox_step.h"
 #include "orca-apiserver/state/backups/backup_restore.h"
 #include "orca-apiserver/state/job_runs.h"
-#include "orca-apiserver/state/service_startup.h"
+#include "orca-apiserver/state/dependencies/service_startup.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 
 #define UNPLACED_MS 30000

@@ -438,6 +438,25 @@ static void a_failed_job_on_prepared_data_does_not_block_a_restart(void **state)
   assert_int_equal(placed(r, "app"), 2);
 }
 
+static void an_exited_compose_server_without_a_port_is_not_ready(void **state) {
+  struct rig *r = *state;
+  deploy(r, "service", "queue", 1, 1, COMPOSE "restart = \"on-failure\"");
+  deploy(r, "job", "migrate", 1, 1, COMPOSE "depends_on = [\"queue\"]");
+  report(r, "queue", ended(0, true));
+  assert_false(placed(r, "migrate"));
+  assert_int_equal(state_after(r, "queue", 0), STATE(FAILED));
+
+  deploy(r, "service", "cache", 1, 1, COMPOSE "restart = \"on-failure\"");
+  report(r, "cache", ended(0, true));
+  deploy(r, "service", "later", 1, 1, COMPOSE "depends_on = [\"cache\"]");
+  assert_false(placed(r, "later"));
+
+  deploy(r, "service", "setup", 1, 1, COMPOSE "restart = \"on-failure\"\ncommand = [\"setup\"]");
+  deploy(r, "service", "app", 1, 1, COMPOSE "depends_on = [\"setup\"]");
+  report(r, "setup", ended(0, true));
+  assert_true(placed(r, "app"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
 
 int main(void) {
@@ -461,6 +480,7 @@ int main(void) {
       TEST(a_failed_rerun_after_a_reset_holds_dependents_until_a_success),
       TEST(a_reverted_reset_of_the_database_releases_dependents),
       TEST(a_failed_job_on_prepared_data_does_not_block_a_restart),
+      TEST(an_exited_compose_server_without_a_port_is_not_ready),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

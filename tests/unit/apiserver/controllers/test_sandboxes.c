@@ -6,7 +6,7 @@
 #include "common/spec/spec_reach.h"
 #include "orca-apiserver/sandboxes/sandbox.h"
 #include "orca-apiserver/state/feature_levels.h"
-#include "orca-apiserver/state/service_startup.h"
+#include "orca-apiserver/state/dependencies/service_startup.h"
 
 #define SERVICE(name) "[[service]]\nname = '" name "'\nimage = 'app:1'\n"
 

@@ -1,6 +1,7 @@
 /* Servers that exit with code 0, and deploys that change a database's password. */
 #include "common/json.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
+#include "orca-apiserver/state/dependencies/service_startup.h"
 #include "orca-apiserver/views/status_view.h"
 #include "tests/unit/apiserver/deploys/deploy_world.h"
 
@@ -30,6 +31,9 @@ static void expect_after_exit(const char *services, bool is_server) {
   assert_int_equal(strstr(view.last_error, "orcactl restart") != NULL, is_server);
   assert_int_equal(view.has_ended, is_server);
   assert_int_equal(api_view_settled(&view, &ok), !is_server);
+
+  const Model__Service *service = api_cache_service(&w->api.cache, "shop", "db", NULL);
+  assert_int_equal(service_startup(&w->api.cache, service, (struct startup_times){.now_ms = 60000}).result == STARTUP_READY, !is_server);
 
   assert_int_equal(deploy(w, "", services), is_server);
   assert_int_equal(deploy(w, "", services), 0);

@@ -1,0 +1,12 @@
+/* Recognizes a Compose server without a port by the services that wait for it. Its exit is never a completion. Threads: pure functions. */
+#ifndef ORCA_COMMON_SPEC_ROLLOUT_AWAITED_SERVER_H
+#define ORCA_COMMON_SPEC_ROLLOUT_AWAITED_SERVER_H
+
+#include <stdbool.h>
+
+#include "proto/model.pb-c.h"
+
+/* dependent: a service or job of the same project. */
+bool spec_is_awaited_as_server(const Model__ServiceSpec *spec, const Model__ServiceSpec *dependent);
+
+#endif
