@@ -230,6 +230,8 @@ void plan_service_item(const struct api_cache *cache, const Model__ServiceSpec *
   } else if (rescaled) {
     item->change = API_CHANGE_SCALE;
   }
+
+  assert(item->revision || current);
   item->defers_compose = item->change == API_CHANGE_NONE && compose_deploy_only_adds_settings(set, spec, current->spec);
   if (!item->revision && !item->defers_compose && (!spec_same_rules(spec, current->spec) || (current->login_inherited && !item->follows_parent))) {
     item->revision = with_rules(current, spec);
