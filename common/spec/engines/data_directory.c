@@ -1,15 +1,19 @@
 #include "common/spec/engines/data_directory.h"
 
+#include <fnmatch.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/spec/engines/data_config.h"
 #include "common/spec/engines/data_mount.h"
 #include "common/spec/engines/engine.h"
 #include "common/spec/engines/server_spec.h"
 #include "common/spec/pairs.h"
 #include "common/spec/postgres_version.h"
+#include "common/spec/spec.h"
 
 #define SEPARATORS " \t\n\"';="
 
@@ -56,16 +60,64 @@ static void collapse_slashes(char *path) {
   *end = 0;
 }
 
-/* Engines use different file names, except for MySQL and MariaDB. Redis servers can share a directory under different file names. */
-static char *make_id(const struct engine *engine, const Model__ServiceSpec *spec, const struct data_mount *mount, const char *directory) {
-  const char *family = engine == engine_by_name("mariadb") ? "mysql" : engine_name(engine);
-  const char *below = postgres_path_is_within(directory, mount->target) ? directory + strnlen(directory, strlen(mount->target)) : "";
-  AUTO_FREE char *file = option_value(spec, "--dbfilename");
+/* Returns the configuration file in the command, or NULL. The caller frees the result. */
+static char *config_file(const char *family, const Model__ServiceSpec *spec) {
+  static const struct {
+    const char *family, *option;
+  } options[] = {
+      {"postgres", "config_file"},
+      {"postgres", "--config_file"},
+      {"postgres", "--config-file"},
+      {"mysql", "--defaults-file"},
+      {"mysql", "--defaults-extra-file"},
+      {"mongodb", "--config"},
+      {"mongodb", "-f"},
+      {"redis", "redis-server"},
+      {"redis", "valkey-server"},
+  };
 
-  char *id = xasprintf("%s:%s/%s/%s/%s/%s", family, mount->is_host_path ? "" : spec->project, mount->source, mount->subpath, below,
-                       file ? file : "dump.rdb");
+  for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
+    char *value = strcmp(options[i].family, family) == 0 ? option_value(spec, options[i].option) : NULL;
+    if (value && *value == '/')
+      return value;
+    free(value);
+  }
+  return spec->n_command && fnmatch("/*.conf", spec->command[0], 0) == 0 ? xstrdup(spec->command[0]) : NULL;
+}
+
+/* Engines use different file names, except for MySQL and MariaDB. */
+static const char *family_of(const struct engine *engine) {
+  return engine == engine_by_name("mariadb") ? "mysql" : engine_name(engine);
+}
+
+/* below: the directory's path within the mount. Redis servers can share a directory under different file names. */
+static struct data_directory describe(const char *family, const Model__ServiceSpec *spec, const struct data_mount *mount, const char *below) {
+  AUTO_FREE char *file = option_value(spec, "--dbfilename");
+  AUTO_FREE char *suffix = xasprintf("/%s/%s/%s", mount->subpath, below, file ? file : "dump.rdb");
+  char *id = xasprintf("%s:%s/%s%s", family, mount->is_host_path ? "" : spec->project, mount->source, suffix);
+  collapse_slashes(suffix);
   collapse_slashes(id);
-  return id;
+
+  return (struct data_directory){.spec = spec,
+                                 .source = mount->source,
+                                 .target = mount->target,
+                                 .family = family,
+                                 .id = id,
+                                 .suffix = id + strlen(id) - strlen(suffix),
+                                 .is_host_path = mount->is_host_path,
+                                 .is_shared = mount->is_shared};
+}
+
+static bool find_by_config(const char *family, const Model__ServiceSpec *spec, struct data_directory *ret) {
+  struct data_config config;
+  AUTO_FREE char *file = config_file(family, spec);
+  if (!data_config_find(spec, family, file, &config))
+    return false;
+
+  char below[sizeof "config-12345678"];
+  snprintf(below, sizeof below, "config-%08x", config.checksum);
+  *ret = describe(family, spec, &config.mount, below);
+  return true;
 }
 
 bool data_directory_find(const Model__ServiceSpec *spec, struct data_directory *ret) {
@@ -79,12 +131,29 @@ bool data_directory_find(const Model__ServiceSpec *spec, struct data_directory *
   bool found = configured && data_mount_find(spec, configured, &mount);
   for (size_t i = 0; !configured && !found && engine_property_word(engine, "data_directories", i, standard); i++)
     found = data_mount_find(spec, standard, &mount);
+  if (!found && !configured)
+    return find_by_config(family_of(engine), spec, ret);
   if (!found || !mount.is_writable)
     return false;
 
-  char *id = make_id(engine, spec, &mount, configured ? configured : standard);
-  *ret = (struct data_directory){spec, mount.source, id, mount.is_host_path, mount.is_shared};
+  const char *directory = configured ? configured : standard;
+  const char *below = postgres_path_is_within(directory, mount.target) ? directory + strnlen(directory, strlen(mount.target)) : "";
+  *ret = describe(family_of(engine), spec, &mount, below);
   return true;
+}
+
+bool data_directory_next(const Model__ServiceSpec *spec, size_t *at, struct data_use *ret) {
+  while (*at <= spec->n_containers) {
+    size_t index = (*at)++;
+    AUTO_PB Model__ServiceSpec *sidecar = index ? spec_sidecar(spec, index - 1) : NULL;
+    struct data_directory directory;
+    if (!data_directory_find(index ? sidecar : spec, &directory))
+      continue;
+
+    *ret = (struct data_use){directory.id, directory.is_host_path, directory.is_shared, index != 0};
+    return true;
+  }
+  return false;
 }
 
 static bool are_placed_apart(const Model__Placement *a, const Model__Placement *b) {
