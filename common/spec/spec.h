@@ -239,6 +239,8 @@ bool spec_serves(const Model__ServiceSpec *spec);
 bool spec_awaits_build(const Model__ServiceSpec *spec);
 /* Returns whether instances are replaced stop-first, for example because of a host port, a named volume or a database on a bind mount. */
 bool spec_binds_node_resource(const Model__ServiceSpec *spec);
+/* The same without recognized databases. Validation uses this, so that better recognition never invalidates a stored spec. */
+bool spec_declares_node_resource(const Model__ServiceSpec *spec);
 
 bool spec_volume_name_valid(const char *name);
 

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/spec/engines/data_directory.h"
 #include "common/spec/engines/engine.h"
 #include "common/spec/job_outcome.h"
 #include "common/crypto/crypto.h"
@@ -239,10 +240,19 @@ static bool is_database_on_host_path(const Model__ServiceSpec *spec) {
   return false;
 }
 
-/* Stored canary and blue-green specs must stay valid. The agent keeps their second server from starting. */
+static bool has_data_directory(const Model__ServiceSpec *spec) {
+  struct data_use use;
+  if (!data_directory_next(spec, &(size_t){0}, &use))
+    return false;
+
+  free(use.id);
+  return true;
+}
+
+/* A canary or blue-green deploy was chosen explicitly, so a bind mount for other files, such as logs, does not override it. */
 static bool has_database_on_host_path(const Model__ServiceSpec *spec) {
   if (spec->deploy && (spec->deploy->strategy == MODEL__DEPLOY_STRATEGY__CANARY || spec->deploy->strategy == MODEL__DEPLOY_STRATEGY__BLUE_GREEN))
-    return false;
+    return has_data_directory(spec);
   if (is_database_on_host_path(spec))
     return true;
 
@@ -255,7 +265,11 @@ static bool has_database_on_host_path(const Model__ServiceSpec *spec) {
 }
 
 bool spec_binds_node_resource(const Model__ServiceSpec *spec) {
-  if ((spec->compose && spec->compose->exclusive) || has_database_on_host_path(spec))
+  return spec_declares_node_resource(spec) || has_database_on_host_path(spec);
+}
+
+bool spec_declares_node_resource(const Model__ServiceSpec *spec) {
+  if (spec->compose && spec->compose->exclusive)
     return true;
 
   bool own_port = PB_GET(spec, port, 0) && strcmp(PB_STR(spec->network), "host") == 0; /* then it is the node's */

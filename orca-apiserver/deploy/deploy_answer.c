@@ -9,6 +9,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/import/import.h"
+#include "common/spec/rollout/policy.h"
 #include "common/string_match.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/access/rule_secrets.h"
@@ -162,6 +163,14 @@ static void item_warnings(const struct api_plan_item *item, struct api_json *jso
     AUTO_FREE char *text = xasprintf(
         "%s/%s gets Compose's DNS names and its clients' IP addresses with its next change; until then, clients appear with private addresses",
         item->project, item->name);
+    api_json_str(json, NULL, text);
+  }
+
+  const Model__ServiceSpec *spec = item->revision ? item->revision->spec : NULL;
+  if (spec && spec->deploy && spec->deploy->strategy != rollout_policy_of(spec).strategy) {
+    AUTO_FREE char *text = xasprintf("%s/%s runs a database on a bind mount, so it is stopped before its replacement starts: "
+                                     "remove `deploy.strategy`, which has no effect",
+                                     item->project, item->name);
     api_json_str(json, NULL, text);
   }
 

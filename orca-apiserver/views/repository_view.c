@@ -7,6 +7,7 @@
 #include "common/cleanup.h"
 #include "common/spec/application/app_files.h"
 #include "common/spec/rollout/current.h"
+#include "common/spec/rollout/policy.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/checkpoints/reverted_revisions.h"
@@ -119,7 +120,7 @@ static bool awaits_promotions(const struct api_cache *cache, const Model__Servic
 
   for (size_t i = 0; i < sizeof candidates / sizeof *candidates && candidates[i]; i++) {
     const Model__ServiceSpec *spec = api_service_spec(cache, candidates[i]);
-    if (spec && spec->deploy && spec->deploy->strategy == MODEL__DEPLOY_STRATEGY__CANARY)
+    if (spec && rollout_policy_of(spec).strategy == MODEL__DEPLOY_STRATEGY__CANARY)
       return true;
   }
   return false;

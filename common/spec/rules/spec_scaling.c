@@ -137,7 +137,7 @@ void spec_check_strategy(struct spec_reader *r, const struct toml_value *table, 
   size_t mark = spec_path_push(r, ".deploy");
   if (canary && !spec->n_domains)
     KEY_FAULT(r, deploy, "strategy", "\"canary\" requires a `domain` to split traffic");
-  else if ((canary || blue_green) && spec_binds_node_resource(spec))
+  else if ((canary || blue_green) && spec_declares_node_resource(spec))
     KEY_FAULT(r, deploy, "strategy", "\"%s\" runs two revisions side by side, so it cannot be combined with volumes or host ports",
               canary ? "canary" : "blue-green");
   else if ((canary || blue_green) && PB_GET(spec, replicas_mode, MODEL__REPLICAS_MODE__REPLICAS_FIXED) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE)
