@@ -29,7 +29,7 @@ static struct new_volumes find_new_volumes(const struct sched_service *service, 
   struct new_volumes found = {.architectures = ARCHITECTURE_ALL};
   for (size_t i = 0; i < service->volume_count && spec_volumes_bind(revision->spec); i++) {
     const struct sched_volume *volume = service->volumes[i];
-    if (volume_exists(volume->itself) || volume->slot_count)
+    if (volume->is_data_directory || volume_exists(volume->itself) || volume->slot_count)
       continue;
     found.any = true;
     for (size_t k = 0; k < volume->user_count; k++) {

@@ -10,6 +10,7 @@
 #include "common/text_elide.h"
 #include "orca-scheduler/anchor.h"
 #include "orca-scheduler/member_placement.h"
+#include "orca-scheduler/place/database_placement.h"
 #include "orca-scheduler/placement_constraints.h"
 #include "orca-scheduler/volume_placement.h"
 
@@ -228,7 +229,8 @@ static void open_placing(struct run *run, struct placing *p, const struct sched_
   p->revision = revision;
   struct dependency_wait wait;
   if (sched_dependencies_ready(run->state, service, revision, &wait) &&
-      (!member || member_constrain(&p->constraints, run->state, service, revision, member, wait.why)))
+      (!member || member_constrain(&p->constraints, run->state, service, revision, member, wait.why)) &&
+      database_constrain(&p->constraints, run->state, service, revision, wait.why))
     return;
   p->blocked = true;
   p->answer.verdict_count = 0;
@@ -266,8 +268,8 @@ static void place_one(struct run *run, struct placing *p, struct sched_instance 
       PB_SET(instance->record, loading, true);
     assign_node(run, instance, &p->answer);
     placement_constraints_add_instance(&p->constraints, state, service, revision, p->answer.node);
-    if (loads)
-      p->revision = NULL; /* the others wait for the volume */
+    if (loads || p->constraints.has_database)
+      p->revision = NULL; /* the others wait for the volume, or follow this server */
     return;
   }
   keep_pending(run, instance, &p->answer, fresh);

@@ -4,6 +4,9 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/spec/engines/data_directory.h"
+#include "common/spec/spec.h"
 #include "orca-scheduler/sched_state.h"
 
 static void volume_free(struct sched_volume *volume) {
@@ -100,18 +103,44 @@ struct sched_volume *sched_volumes_set(struct sched_volumes *volumes, const char
   return drop_if_empty(volumes, volume);
 }
 
+static void add_user(struct sched_volume *volume, struct sched_service *service) {
+  for (size_t i = 0; i < service->volume_count; i++)
+    if (service->volumes[i] == volume)
+      return;
+
+  ARRAY_PUSH(service->volumes, service->volume_count, service->volume_size) = volume;
+  ARRAY_PUSH(volume->users, volume->user_count, volume->user_size) = service;
+}
+
+/* A directory's ID has a colon before its first slash, so it never equals a volume's. */
+const struct sched_volume *sched_volumes_find_directory(const struct sched_volumes *volumes, const char *id) {
+  return sched_map_get(&volumes->by_id, id);
+}
+
+static void add_directory_user(struct sched_volumes *volumes, struct sched_service *service, const Model__ServiceSpec *spec) {
+  struct data_use use;
+  for (size_t at = 0; data_directory_next(spec, &at, &use);) {
+    AUTO_FREE char *id = use.id;
+    struct sched_volume *directory = sched_map_get(&volumes->by_id, id);
+    if (!directory) {
+      directory = xcalloc(1, sizeof *directory);
+      directory->id = TAKE(id);
+      directory->is_data_directory = true;
+      sched_map_put(&volumes->by_id, directory->id, directory);
+    }
+    add_user(directory, service);
+  }
+}
+
 void sched_volumes_add_user(struct sched_volumes *volumes, struct sched_service *service, const Model__ServiceSpec *spec) {
   struct volume_use use;
-  for (size_t at = 0; spec_next_volume(spec, &at, &use);) {
-    struct sched_volume *volume = find_or_add(volumes, service->project, use.name);
-    size_t known = 0;
-    while (known < service->volume_count && service->volumes[known] != volume)
-      known++;
-    if (known < service->volume_count)
-      continue;
-    ARRAY_PUSH(service->volumes, service->volume_count, service->volume_size) = volume;
-    ARRAY_PUSH(volume->users, volume->user_count, volume->user_size) = service;
-  }
+  for (size_t at = 0; spec_next_volume(spec, &at, &use);)
+    add_user(find_or_add(volumes, service->project, use.name), service);
+
+  add_directory_user(volumes, service, spec);
+  AUTO_PB Model__ServiceSpec *release = spec_release_job(spec);
+  if (release)
+    add_directory_user(volumes, service, release);
 }
 
 void sched_volumes_remove_user(struct sched_volumes *volumes, struct sched_service *service) {

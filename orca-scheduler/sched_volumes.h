@@ -14,6 +14,7 @@ struct sched_volume {
   size_t slot_count, slot_size;
   struct sched_service **users; /* one of their revisions names it, or did */
   size_t user_count, user_size;
+  bool is_data_directory; /* not a volume: `id` is that of a database's data directory, and the entry has only users */
 };
 
 struct sched_volumes {
@@ -25,9 +26,11 @@ void sched_volumes_fini(struct sched_volumes *volumes);
 struct sched_volume *sched_volumes_find(const struct sched_volumes *volumes, const char *project, const char *name); /* NULL: unknown */
 const Model__VolumeRecord *sched_volume_slot(const struct sched_volume *volume, const char *slot);                   /* NULL: there is none */
 const Model__VolumeRecord *sched_volume_of_member(const struct sched_volume *volume, uint32_t member);               /* NULL: it does not exist yet */
+const struct sched_volume *sched_volumes_find_directory(const struct sched_volumes *volumes, const char *id);        /* NULL: it has no users */
 /* Takes record; NULL: it was deleted. Returns the volume, or NULL if nothing is left of it. */
 struct sched_volume *sched_volumes_set(struct sched_volumes *volumes, const char *project, const char *name, const char *slot,
                                        Model__VolumeRecord *record);
+/* Also lists the service as a user of the data directories of its containers and its release command. */
 void sched_volumes_add_user(struct sched_volumes *volumes, struct sched_service *service, const Model__ServiceSpec *spec);
 void sched_volumes_remove_user(struct sched_volumes *volumes, struct sched_service *service);
 

@@ -178,7 +178,8 @@ void rig_put_revision(struct rig *r, const char *name, uint64_t number, Model__S
   Model__Revision m = MODEL__REVISION__INIT;
   m.project = spec->project = text("shop");
   m.name = spec->name = text(name);
-  spec->image = text("x");
+  if (!spec->image)
+    spec->image = text("x");
   m.spec = spec;
   PB_SET(&m, number, number);
   PB_SET(&m, created_ms, created_ms);

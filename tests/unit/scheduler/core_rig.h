@@ -94,7 +94,7 @@ void rig_delete(struct rig *r, const char *key);
 /* Of a node where Docker works, with 64 cores; since_ms 0: nobody says since when. */
 void rig_put_node_status(struct rig *r, const char *name, bool ready, uint64_t memory, int64_t since_ms);
 void rig_put_node(struct rig *r, const char *name, bool ready, uint64_t memory, int64_t since_ms); /* the record and the status */
-/* The names and the image of the spec are set here; created_ms 0: nobody says when. */
+/* The names of the spec are set here, and its image if it has none; created_ms 0: nobody says when. */
 void rig_put_revision(struct rig *r, const char *name, uint64_t number, Model__ServiceSpec *spec, int64_t created_ms);
 void rig_put_volume(struct rig *r, const char *name, const char *node, Model__VolumeState state); /* shop/NAME, and that volumes have records */
 void rig_put_service(struct rig *r, const char *name, const Model__Service *m);
