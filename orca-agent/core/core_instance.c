@@ -255,10 +255,26 @@ static int check_assigned(const struct agent_step *s, struct agent_instance *i, 
   return 0;
 }
 
-/* Without the overlay, each network adds an interface that the egress rules do not cover. */
-static bool would_escape_sandbox(const struct agent_core *core, const struct agent_instance *i) {
+/* Without the overlay, each network adds an interface that the egress rules do not cover: they recognize a container by its MAC address, which
+ * Docker before version 25 can set for only one interface. Fails the instance if it has such rules. */
+static bool refuse_egress_bypass(struct agent_step *s, struct agent_instance *i) {
   char name[AGENT_NAME_MAX];
-  return project_is_sandbox(i->project) && agent_network_further(core, agent_instance_spec(i), 0, name);
+  const Model__ServiceSpec *spec = agent_instance_spec(i);
+  if (!spec || *i->sidecar || !agent_network_further(s->core, spec, 0, name))
+    return false;
+
+  if (project_is_sandbox(i->project)) {
+    agent_instance_fail(s, i, "network",
+                        "a sandbox with several networks needs the private network, which is down on this node: run `orcactl doctor`");
+    return true;
+  }
+  if (!spec_egress(spec, s->core->cluster))
+    return false;
+
+  agent_instance_fail(s, i, "network",
+                      "a service with egress rules and several networks needs the private network, which this node does not have: "
+                      "use one network, or run `orcactl doctor`");
+  return true;
 }
 
 static void create(struct agent_step *s, struct agent_instance *i) {
@@ -280,11 +296,8 @@ static void create(struct agent_step *s, struct agent_instance *i) {
                                  : "its network is being set up");
     return;
   }
-  if (would_escape_sandbox(s->core, i)) {
-    agent_instance_fail(s, i, "network",
-                        "a sandbox with several networks needs the private network, which is down on this node: run `orcactl doctor`");
+  if (refuse_egress_bypass(s, i))
     return;
-  }
 
   struct agent_image *image = agent_image_for(s, i);
   char name[AGENT_NAME_MAX] = "";
@@ -402,6 +415,8 @@ static void start(struct agent_step *s, struct agent_instance *i) {
       begin_op(s, i, AGENT_OP_REMOVE);
     return;
   }
+  if (refuse_egress_bypass(s, i))
+    return;
   if (lacks_client(i)) {
     agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_CREATING, "waiting for its client to attach");
     return;

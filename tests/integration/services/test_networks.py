@@ -1,4 +1,7 @@
 """Services on several networks where Docker answers names, and where a project or a volume may be. tests/cluster/test_service_networks.py has the private network."""
+import contextlib
+import socket
+
 import pytest
 from agent_node import IMAGE, make_image
 from orca import APP, docker, wait_for
@@ -35,6 +38,31 @@ def test_a_shared_database_stays_on_the_network_of_its_project(cluster):
     docker("kill", before["Id"])
     wait_for(lambda: [c["State"]["StartedAt"] for c in cluster.running("shop/db")] not in ([], [before["State"]["StartedAt"]]), 30, message="it runs again")
     wait_for(lambda: reaches(cluster, "shop/web", "db") and reaches(cluster, "rep/report", "db.shop"), 30, message="it is on both networks again")
+
+
+@pytest.mark.long
+def test_egress_rules_cannot_be_bypassed_through_a_second_network(cluster):
+    """The mock server listens only on the host's address in one of the test cluster's own networks."""
+    def reaches_host(service):
+        [container] = cluster.running(service)
+        for network in container["NetworkSettings"]["Networks"].values():
+            with socket.create_server((network["Gateway"], 0)) as mock:
+                mock.settimeout(0.2)
+                url = "http://%s:%d/" % mock.getsockname()
+                docker("exec", container["Id"], "/bin/busybox", "timeout", "2", "/bin/wget", "-qO", "/dev/null", url, check=False)
+                with contextlib.suppress(TimeoutError):
+                    mock.accept()[0].close()
+                    return True
+        return False
+
+    make_image()
+    others = server("open", 'networks = ["default", "data"]') + server("single", "egress.allow = []")
+    cluster.deploy("shop", others)
+    assert reaches_host("shop/open") and not reaches_host("shop/single")
+
+    done = cluster.deploy("shop", others + server("both", 'networks = ["default", "data"]\negress.allow = []'), check=False)
+    assert not cluster.running("shop/both") or not reaches_host("shop/both")
+    assert done.returncode and "needs the private network" in done.stdout + done.stderr, done
 
 
 def test_a_project_runs_only_on_nodes_with_its_labels(cluster):

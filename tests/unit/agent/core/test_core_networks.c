@@ -1,4 +1,8 @@
 /* Which network a container is on: with the private network of all nodes, without it, and while a project moves from one to the other. */
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "common/spec/sandbox_name.h"
+#include "common/spec/spec.h"
 #include "orca-agent/core/core_internal.h"
 #include "tests/unit/agent/core/core_rig.h"
 
@@ -213,6 +217,93 @@ static void test_an_instance_keeps_an_address_that_no_other_has(void **state) {
   rig_finish();
 }
 
+#define TWO_NETWORKS "networks = ['front', 'back']\n"
+#define EGRESS "egress.allow = []\n"
+
+/* Assigns PROJECT/api.1. */
+static void assign(const char *project, const char *keys) {
+  AUTO_FREE char *text = xasprintf("[[service]]\nname = 'api'\nimage = 'app:1'\n%s", keys);
+  AUTO(spec_set_free) struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  assert_int_equal(spec_parse_services("f", text, strlen(text), "shop", &set, &faults), 0);
+
+  rig_want(API, 1, 1);
+  AUTO_PB Node__Assignment *a = rig_assignment(API, 0);
+  pb_free(a->revision->spec);
+  a->revision->spec = (Model__ServiceSpec *)pb_clone(&set.services[0]->base);
+  char **projects[] = {&a->instance->project, &a->revision->project, &a->revision->spec->project};
+  for (size_t n = 0; n < sizeof projects / sizeof *projects; n++) {
+    free(*projects[n]);
+    *projects[n] = xstrdup(project);
+  }
+
+  rig_assign(a);
+  rig_run_for(5);
+}
+
+static void begin_without_overlay(void) {
+  rig_begin(3, false);
+  rig_come_up();
+  rig_assign_all();
+  rig_run_for(1);
+}
+
+static void expect_refused(const char *id) {
+  assert_int_equal(instance(id)->phase, MODEL__PHASE__PHASE_FAILED);
+  assert_non_null(strstr(instance(id)->reason, "needs the private network"));
+}
+
+static void test_a_sandbox_on_several_networks_needs_the_overlay(void **state) {
+  (void)state;
+  begin_without_overlay();
+  assign(SANDBOX_PREFIX "a", TWO_NETWORKS);
+  expect_refused(SANDBOX_PREFIX "a/api.1");
+  assert_int_equal(rig.creates, 0);
+  rig_finish();
+}
+
+static void test_egress_rules_on_several_networks_need_the_overlay(void **state) {
+  (void)state;
+  begin_without_overlay();
+  assign("shop", TWO_NETWORKS EGRESS);
+  expect_refused("shop/api.1");
+  assert_int_equal(rig.creates, 0);
+
+  assign("one", EGRESS);
+  assign("open", TWO_NETWORKS);
+  assert_int_equal(rig.starts, 2);
+  rig_finish();
+}
+
+static void test_an_existing_container_does_not_restart_around_its_egress_rules(void **state) {
+  (void)state;
+  begin_without_overlay();
+  assign("shop", TWO_NETWORKS);
+  rig_replace_agent();
+  assign("shop", TWO_NETWORKS EGRESS); /* as if an earlier release had created it */
+  assert_int_equal(instance("shop/api.1")->phase, MODEL__PHASE__PHASE_RUNNING);
+
+  rig_end(&rig.containers[0], 1);
+  rig_run_for(60);
+  expect_refused("shop/api.1");
+  assert_int_equal(rig.starts, 1);
+  rig_finish();
+}
+
+static void test_a_container_with_egress_rules_joins_no_earlier_network(void **state) {
+  (void)state;
+  rig_wanted(3, API);
+  rig_run_for(5);
+  overlay(7, OVERLAY_SUBNET, "");
+
+  Model__Egress egress = MODEL__EGRESS__INIT;
+  Model__ServiceSpec spec = *agent_instance_spec(instance("shop/api.1"));
+  assert_non_null(agent_network_before_overlay(&rig.core, &spec));
+  spec.egress = &egress;
+  assert_null(agent_network_before_overlay(&rig.core, &spec));
+  rig_finish();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_an_instance_keeps_an_address_that_no_other_has),
@@ -222,6 +313,10 @@ int main(void) {
       cmocka_unit_test(test_without_masters_it_waits_for_its_network),
       cmocka_unit_test(test_a_second_network_of_its_name_is_waited_out),
       cmocka_unit_test(test_subnets_of_networks),
+      cmocka_unit_test(test_a_sandbox_on_several_networks_needs_the_overlay),
+      cmocka_unit_test(test_egress_rules_on_several_networks_need_the_overlay),
+      cmocka_unit_test(test_an_existing_container_does_not_restart_around_its_egress_rules),
+      cmocka_unit_test(test_a_container_with_egress_rules_joins_no_earlier_network),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
