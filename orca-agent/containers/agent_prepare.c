@@ -29,6 +29,7 @@ struct prepare {
   Model__ServiceSpec *spec;   /* its spec */
   char container[AGENT_NAME_MAX];
   size_t volume, list, file, seed;
+  struct agent_binds binds;
   char *fetching;   /* SHA-256 */
   bool needs_owner; /* see volume_owner.h */
 };
@@ -39,7 +40,9 @@ static void finish(void *arg, enum err_code code, const char *why) {
   struct prepare *p = arg;
   struct err err;
   err_set(&err, code, "%s", why); /* makes it one printable line */
-  agent_done(p->ctx->agent, &p->act, code, err.msg);
+  const struct agent_event done = {
+      .kind = AGENT_EV_DONE, .op = p->act.op, .instance = p->act.instance, .code = code, .text = err.msg, .binds = &p->binds};
+  agent_event(p->ctx->agent, &done);
   pb_free(p->assigned);
   free(p);
 }
@@ -137,7 +140,7 @@ static int explain_missing(struct err *err) {
 }
 
 /* Docker mounts volumes when it creates the container, and binds when it reads the container's files: both come before the start's own check. */
-static int list_host_paths(const struct prepare *p, json_t *paths, struct err *err) {
+static int list_host_paths(struct prepare *p, json_t *paths, struct err *err) {
   char path[PATH_MAX];
   for (size_t n = 0; n < p->spec->n_mounts; n++) {
     if (p->spec->mounts[n]->n_files)
@@ -146,6 +149,8 @@ static int list_host_paths(const struct prepare *p, json_t *paths, struct err *e
       return err->sys_errno == ENOENT ? explain_missing(err) : -1;
     if (json_array_append_new(paths, json_string(path)) < 0)
       return err_set(err, ERR_UNPROCESSABLE, "mount %s: the resolved path is not valid UTF-8", PB_STR(p->spec->mounts[n]->target));
+    if (!p->spec->mounts[n]->read_only)
+      agent_binds_add(&p->binds, PB_STR(p->spec->mounts[n]->target), path);
   }
   for (size_t n = 0; n < p->spec->n_volumes; n++) {
     json_t *options = volume_docker_options(p->ctx->agent->core, p->spec->volumes[n], err);

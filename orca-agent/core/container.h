@@ -31,6 +31,7 @@
 #define AGENT_LABEL_VOLUME "orca.volume" /* of a volume: its source in the spec */
 #define AGENT_LABEL_SLOT "orca.slot"     /* likewise: VolumeRecord.slot */
 #define AGENT_CONTAINER_VOLUMES 64       /* a container with more counts as having every volume */
+#define AGENT_CONTAINER_BINDS 32
 
 enum agent_cstate {
   AGENT_C_UNKNOWN, /* must be inspected first */
@@ -39,6 +40,15 @@ enum agent_cstate {
   AGENT_C_RUNNING,
   AGENT_C_EXITED,
   AGENT_C_BROKEN, /* dead or partly removed: it can only be removed */
+};
+
+/* Checksums of the writable bind mounts of a container. Further ones are compared only by their paths in the spec. */
+struct agent_binds {
+  struct {
+    uint32_t target;
+    uint32_t source; /* without symbolic links */
+  } list[AGENT_CONTAINER_BINDS];
+  size_t count;
 };
 
 struct agent_container {
@@ -60,6 +70,7 @@ struct agent_container {
   char joined[AGENT_CONTAINER_ID];           /* the container whose network name space it shares; "" when it has its own */
   uint32_t volumes[AGENT_CONTAINER_VOLUMES]; /* checksums of the names of its named volumes */
   size_t volume_count;
+  struct agent_binds binds;
   bool detailed;                   /* the fields below are set: by inspect, not by a list */
   int64_t started_ns, finished_ns; /* Unix time; 0: never */
   int32_t exit_code;
@@ -74,5 +85,6 @@ struct agent_container {
 };
 
 void agent_container_add_volume(struct agent_container *c, const char *name); /* Docker's name of it */
+void agent_binds_add(struct agent_binds *binds, const char *target, const char *resolved_source);
 
 #endif

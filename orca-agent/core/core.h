@@ -103,6 +103,8 @@ struct agent_instance {
 
   char attached_to[AGENT_CONTAINER_ID]; /* of an attached one-off: the container whose streams a client has; "": none */
 
+  struct agent_binds prepared_binds; /* of the last AGENT_OP_PREPARE; they count until Docker reports the container's */
+
   const char *sandbox_stop; /* static; why it is killed and never started again, or NULL */
   bool may_have_run;        /* its container may have been started; a sandbox does not replace such a container */
 
@@ -240,7 +242,7 @@ enum agent_event_kind {
   AGENT_EV_LISTED,          /* op, code, containers; networks */
   AGENT_EV_DESIRED,         /* desired */
   AGENT_EV_OVERLAY,         /* overlay: what this node has set up */
-  AGENT_EV_DONE,            /* op of an instance: code, http, text; container (inspect), text = id (create) */
+  AGENT_EV_DONE,            /* op of an instance: code, http, text; container (inspect), text = id (create), binds (prepare) */
   AGENT_EV_CONTAINER,       /* an event of Docker: what, container_id, time_ns, exit_code */
   AGENT_EV_IMAGE_INSPECTED, /* op, code; image_id, image_digest */
   AGENT_EV_IMAGE_PULLED,    /* op, code, text */
@@ -274,6 +276,7 @@ struct agent_event {
   size_t text_len; /* of LOG_TAIL */
   const struct agent_container *containers;
   size_t container_count;
+  const struct agent_binds *binds; /* may be NULL */
   const struct agent_found_network *networks;
   size_t network_count;
   const Node__DesiredState *desired;

@@ -322,6 +322,8 @@ void agent_instance_done(struct agent_step *s, struct agent_instance *i, const s
   }
   switch (op) {
   case AGENT_OP_PREPARE:
+    if (ev->binds)
+      i->prepared_binds = *ev->binds;
     if (ev->code == ERR_NONE)
       i->prepared = !i->reassigned;
     else

@@ -53,6 +53,24 @@ void agent_container_add_volume(struct agent_container *c, const char *name) {
     c->volumes[c->volume_count++] = crypto_crc32c(0, name, strlen(name));
 }
 
+/* Ignores repeated and trailing slashes, which Docker removes. The checksum of a path can be continued with a path below it. */
+static uint32_t add_path(uint32_t checksum, const char *path) {
+  while (*(path += strspn(path, "/"))) {
+    size_t len = strcspn(path, "/");
+    checksum = crypto_crc32c(crypto_crc32c(checksum, "/", 1), path, len);
+    path += len;
+  }
+  return checksum;
+}
+
+void agent_binds_add(struct agent_binds *binds, const char *target, const char *resolved_source) {
+  if (binds->count == AGENT_CONTAINER_BINDS)
+    return;
+
+  binds->list[binds->count].target = add_path(0, target);
+  binds->list[binds->count++].source = add_path(0, resolved_source);
+}
+
 static bool has_volume(const struct agent_container *c, const char *name) {
   uint32_t sum = crypto_crc32c(0, name, strlen(name));
   for (size_t n = 0; n < c->volume_count; n++)
@@ -194,6 +212,17 @@ static bool may_have_same_copy(const struct agent_core *core, const struct agent
   return strcmp(own, others) == 0;
 }
 
+/* Returns the checksum of the directory's host path, without symbolic links once the instance has been prepared. */
+static uint32_t resolved_directory(const struct agent_instance *i, const struct data_directory *directory) {
+  const struct agent_binds *binds = i->c.state != AGENT_C_NONE && i->c.binds.count ? &i->c.binds : &i->prepared_binds;
+  uint32_t target = add_path(0, directory->target);
+
+  for (size_t n = 0; n < binds->count; n++)
+    if (binds->list[n].target == target)
+      return add_path(binds->list[n].source, directory->suffix);
+  return add_path(add_path(0, directory->source), directory->suffix);
+}
+
 static bool may_use_directory(const struct agent_core *core, const struct agent_instance *other, const struct agent_instance *i,
                               const struct data_directory *own) {
   bool same_project = strcmp(other->project, i->project) == 0;
@@ -209,7 +238,11 @@ static bool may_use_directory(const struct agent_core *core, const struct agent_
     return false;
 
   AUTO_FREE char *id = others.id;
-  return strcmp(own->id, id) == 0;
+  if (strcmp(own->id, id) == 0)
+    return true;
+
+  bool are_comparable = own->is_host_path && others.is_host_path && strcmp(own->family, others.family) == 0;
+  return are_comparable && resolved_directory(i, own) == resolved_directory(other, &others);
 }
 
 /* Returns the instance that keeps `i` from using its data directory, or NULL. */

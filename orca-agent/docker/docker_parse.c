@@ -159,6 +159,8 @@ static void read_volumes(const json_t *mounts, struct agent_container *c) {
     const char *name = json_text(mount, "Name");
     if (strcmp(json_text(mount, "Type"), "volume") == 0 && (strncmp(name, "orca-", 5) == 0 || image_volume_is_anonymous(name)))
       agent_container_add_volume(c, name);
+    if (strcmp(json_text(mount, "Type"), "bind") == 0 && json_is_true(json_object_get(mount, "RW")))
+      agent_binds_add(&c->binds, json_text(mount, "Destination"), json_text(mount, "Source"));
   }
 }
 

@@ -1,4 +1,6 @@
 """A rename, job or sidecar never runs two database servers on one volume."""
+import re
+
 import pytest
 
 from databases.engines import Database
@@ -49,3 +51,46 @@ def test_jobs_and_sidecars_start_no_second_server(cluster):
 
     cluster.deploy("shop", db.service() + job)
     assert db.orders() == set(range(20))
+
+
+def on_host_path(cluster, db, name):
+    """Returns a bind mount of a directory below host/, and creates host/data and the symbolic link host/link."""
+    host = cluster.dir / "host"
+    if not host.exists():
+        (host / "data").mkdir(parents=True)
+        (host / "link").symlink_to("data")
+        (cluster.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[policy]\nallow_host_paths = ["{host}"]\n')
+    return f'mounts = [{{ source = "{host / name}", target = "{db.dialect.directory}", read_only = false, shared = true }}]\n'
+
+
+def without_volume(db):
+    return re.sub("volumes = .*\n", "", db.service())
+
+
+def test_a_job_starts_no_second_server_on_another_node_or_through_a_link(cluster):
+    db = Database(cluster, "postgres", "db")
+    service = without_volume(db) + on_host_path(cluster, db, "data") + 'placement.node = "n1"\n'
+    job = f'[[job]]\nschedule = "0 0 29 2 *"\nimage = "{db.image}"\ntimeout = "20s"\n'
+    anywhere = job + 'name = "anywhere"\n' + on_host_path(cluster, db, "data")
+    linked = job + 'name = "linked"\nplacement.node = "n1"\n' + on_host_path(cluster, db, "link")
+    cluster.join("n2")
+    cluster.deploy("shop", service + anywhere + linked)
+    db.create_orders(20)
+
+    def expect_refusal(name):
+        refused = cluster.ctl("job", "run", f"shop/{name}", check=False)
+        assert refused.returncode and "same data directory" in refused.stdout + refused.stderr, refused
+
+    expect_refusal("anywhere")
+    expect_refusal("linked")
+    assert db.orders() == set(range(20))
+
+
+def test_a_blue_green_database_on_a_bind_mount_is_replaced_stop_first(cluster):
+    db = Database(cluster, "postgres", "db")
+    service = without_volume(db).replace("min_ready", 'strategy = "blue-green", timeout = "30s", min_ready') + on_host_path(cluster, db, "link")
+    assert "is stopped before its replacement starts" in cluster.deploy("shop", service).stderr
+    db.create_orders(20)
+
+    cluster.deploy("shop", service + 'stop_grace = "20s"\n')
+    assert len(cluster.running("shop/db")) == 1 and db.orders() == set(range(20))

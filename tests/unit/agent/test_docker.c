@@ -483,6 +483,16 @@ static void test_only_orcas_and_anonymous_volumes_count(void **state) {
   assert_memory_equal(c.volumes, expected.volumes, sizeof c.volumes);
 }
 
+static void test_writable_bind_mounts(void **state) {
+  (void)state;
+  struct agent_binds expected = {0};
+  agent_binds_add(&expected, "/data/", "/srv/pg");
+
+  struct agent_container c = inspected("\"Mounts\":[{\"Type\":\"bind\",\"Source\":\"/srv/conf\",\"Destination\":\"/conf\",\"RW\":false},"
+                                       "{\"Type\":\"bind\",\"Source\":\"/srv/pg\",\"Destination\":\"/data\",\"RW\":true}]");
+  assert_memory_equal(&c.binds, &expected, sizeof expected);
+}
+
 static void test_exposed_ports(void **state) {
   (void)state;
   static const uint16_t expected[AGENT_EXPOSED_MAX] = {80, 8080, 65535};
@@ -547,6 +557,7 @@ int main(void) {
       cmocka_unit_test(test_outdated_actions_are_dropped),
       cmocka_unit_test(test_network_modes),
       cmocka_unit_test(test_only_orcas_and_anonymous_volumes_count),
+      cmocka_unit_test(test_writable_bind_mounts),
       cmocka_unit_test(test_exposed_ports),
       cmocka_unit_test(test_network_list),
       cmocka_unit_test(test_error_codes),

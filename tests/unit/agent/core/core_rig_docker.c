@@ -273,6 +273,7 @@ void rig_reply(struct rig_call *p) {
     if (p->act.op_kind == AGENT_OP_CREATE && p->outcome == ERR_NONE)
       ev.text = p->text;
     ev.containers = &p->seen;
+    ev.binds = &p->seen.binds;
     break;
   case AGENT_ACT_LIST:
     ev.kind = AGENT_EV_LISTED;

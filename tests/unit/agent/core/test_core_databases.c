@@ -1,7 +1,6 @@
 /* Tests the agent's guard against two recognized database servers on one data directory. */
 #include "common/alloc.h"
 #include "common/cleanup.h"
-#include "common/spec/sandbox_name.h"
 #include "common/spec/spec.h"
 #include "tests/unit/agent/core/core_rig.h"
 
@@ -202,11 +201,44 @@ static void a_blue_green_server_with_a_host_path_stays_valid(void **state) {
   expect_running("shop/db.1");
 }
 
-static void a_sandbox_on_several_networks_needs_the_overlay(void **state) {
-  (void)state;
-  deliver(assignment(SANDBOX_PREFIX "a", STORES, "networks = ['front', 'back']\n"));
+/* resolved: the mount's source without symbolic links, as the preparation reports it. */
+static void prepare_through_link(unsigned service, const char *keys, const char *target, const char *resolved) {
+  deliver(assignment("shop", service, keys));
+  rig_until(AGENT_OP_PREPARE);
+  agent_binds_add(&rig.pending[0]->seen.binds, target, resolved);
   rig_run_for(5);
-  expect_blocked(SANDBOX_PREFIX "a/db.1", "needs the private network");
+}
+
+static void a_symbolic_link_does_not_hide_a_data_directory(void **state) {
+  (void)state;
+  prepare_through_link(STORES, "mounts = ['/srv/link:/data:rw']\nenv.PGDATA = '/data/a'", "/data", "/srv/pg");
+  prepare_through_link(API, "mounts = ['/srv/alias/:/pg/:rw']\nenv.PGDATA = '/pg'", "/pg/", "/srv/pg/a");
+  expect_blocked("shop/api.1", "shop/db.1");
+  assert_int_equal(rig.creates, 1);
+
+  prepare_through_link(JOB, "mounts = ['/srv/pg:/data:rw']\nenv.PGDATA = '/data/b'", "/data", "/srv/pg");
+  expect_running("shop/job.1");
+}
+
+static void a_new_agent_gets_resolved_paths_from_docker(void **state) {
+  (void)state;
+  const char *linked = "mounts = ['/srv/link:/var/lib/postgresql/data:rw']";
+  run(STORES, linked);
+  agent_binds_add(&rig.containers[0].binds, "/var/lib/postgresql/data", "/srv/pg");
+
+  rig_replace_agent();
+  run(STORES, linked);
+  run(API, HOST_PATH);
+  expect_blocked("shop/api.1", "shop/db.1");
+}
+
+static void servers_with_one_configuration_file_have_one_data_directory(void **state) {
+  (void)state;
+  run(STORES, "volumes = ['data:/pg']\ncommand = ['-c', 'config_file=/pg/a.conf']");
+  run(API, "volumes = ['data:/pg']\ncommand = ['postgres', '--config-file=/pg/a.conf']");
+  run(JOB, "volumes = ['data:/pg']\ncommand = ['-c', 'config_file=/pg/b.conf']");
+  expect_blocked("shop/api.1", "shop/db.1");
+  expect_running("shop/job.1");
 }
 
 int main(void) {
@@ -220,7 +252,9 @@ int main(void) {
       TEST(servers_of_an_earlier_release_keep_running_but_do_not_restart_together),
       TEST(a_server_sidecar_on_a_host_path_is_replaced_stop_first),
       TEST(a_blue_green_server_with_a_host_path_stays_valid),
-      TEST(a_sandbox_on_several_networks_needs_the_overlay),
+      TEST(a_symbolic_link_does_not_hide_a_data_directory),
+      TEST(a_new_agent_gets_resolved_paths_from_docker),
+      TEST(servers_with_one_configuration_file_have_one_data_directory),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
