@@ -7,10 +7,12 @@
  *   PENDING     its instance runs                                                  RUNNING
  *   both        its instance ended with exit code 0                                SUCCEEDED
  *               a job that it waits for has failed                                 FAILED
- *               its node is gone, or has stopped it                                PENDING, with reschedules left; FAILED without `reschedule`; else
- * as below the attempt failed (exit code, cannot be made)                     PENDING, with attempts left; else FAILED the attempt was too long
- * PENDING, with attempts left; else TIMED_OUT the job is stopped, or removed, or another run replaces it         STOPPED A run that waits for a retry
- * has no instance. An instance is stopped when its run has ended or has a newer instance.
+ *               the attempt was interrupted, and `reschedule` is off               FAILED
+ *               its node is gone, or has stopped it                                PENDING, with reschedules left; else as below
+ *               the attempt failed (exit code, cannot be made)                     PENDING, with attempts left; else FAILED
+ *               the attempt was too long                                           PENDING, with attempts left; else TIMED_OUT
+ *               the job is stopped, or removed, or another run replaces it         STOPPED
+ * A run that waits for a retry has no instance. An instance is stopped when its run has ended or has a newer instance.
  *
  * Unreachable nodes. The attempt may complete there, so it is lost after JOB_NODE_LOST_MS only if another node can run the next one. Otherwise the
  * run waits for the node's report: without a limit if it has attempts left, else for JOB_RESULT_WAIT_MS. The result of an ended run never changes.
