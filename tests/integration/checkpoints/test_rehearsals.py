@@ -167,6 +167,31 @@ def test_a_compose_job_gets_new_files_and_secrets_only_in_the_sandbox(cluster, t
 
 
 @pytest.mark.long
+def test_a_compose_server_without_a_port_fails_it_by_exiting(cluster, tmp_path):
+    def deploy(version, command, *flags):
+        tag = f"{IMAGE}-store-{version}"
+        subprocess.run(["docker", "build", "-qt", tag, "-"], input=f"FROM {IMAGE}\nCMD {json.dumps(command)}\n", text=True, check=True, timeout=120)
+        tags.append(tag)
+
+        shared = {"stop_signal": "SIGKILL", "x-orca": {"deploy": {"min_ready": "0s"}}}
+        services = {"store": shared | {"image": tag, "healthcheck": {"test": ["CMD", "sh", "-c", ":"], "interval": "1s"}},
+                    "app": shared | {"image": IMAGE, "command": ["sleep", "9999"], "depends_on": {"store": {"condition": "service_healthy"}}}}
+        (tmp_path / "compose.yaml").write_text(json.dumps({"services": services}))
+        return cluster.ctl("deploy", "-f", str(tmp_path / "compose.yaml"), "-p", "shop", *flags, check=False, timeout=200)
+
+    tags = []
+    try:
+        assert deploy(1, ["sleep", "9999"]).returncode == 0
+        running = container(cluster, "store")["Id"]
+
+        exits = deploy(2, ["sh", "-c", "echo cannot upgrade"], "--rehearse")
+        assert exits.returncode == 1 and "the rehearsal failed" in exits.stderr, exits
+        assert container(cluster, "store")["Id"] == running
+    finally:
+        docker("rmi", "-f", *tags, check=False)
+
+
+@pytest.mark.long
 def test_it_survives_killed_daemons_and_a_cancellation_cleans_up(cluster):
     def start(release):
         c.write("shop", app(release))
