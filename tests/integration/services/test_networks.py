@@ -41,6 +41,16 @@ def test_a_shared_database_stays_on_the_network_of_its_project(cluster):
 
 
 @pytest.mark.long
+def test_a_service_on_several_internal_networks_starts(cluster):
+    make_image()
+    networks = "".join(f'[[network]]\nname = "{name}"\nprojects = ["shop"]\ninternal = true\n' for name in ("data", "cache"))
+    (cluster.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n{networks}')
+
+    cluster.deploy("shop", server("worker", 'networks = ["data", "cache"]') + server("db", 'network = "data"') + server("redis", 'network = "cache"'))
+    assert reaches(cluster, "shop/worker", "db") and reaches(cluster, "shop/worker", "redis")
+
+
+@pytest.mark.long
 def test_egress_rules_cannot_be_bypassed_through_a_second_network(cluster):
     """The mock server listens only on the host's address in one of the test cluster's own networks."""
     def reaches_host(service):
