@@ -42,6 +42,10 @@ const Model__Egress *spec_egress(const Model__ServiceSpec *spec, const Model__Cl
   return &nothing;
 }
 
+bool spec_has_egress_entries(const Model__ServiceSpec *spec) {
+  return spec->egress && (spec->egress->n_allow || spec->egress->n_deny);
+}
+
 /* ---- in the cluster ---- */
 
 static void add_sorted(struct spec_networks *all, const char *name) {

@@ -268,7 +268,7 @@ static bool refuse_egress_bypass(struct agent_step *s, struct agent_instance *i)
                         "a sandbox with several networks needs the private network, which is down on this node: run `orcactl doctor`");
     return true;
   }
-  if (!spec->egress) /* Docker's internal networks also let a container reach the host */
+  if (!spec_has_egress_entries(spec)) /* Docker's internal networks also let a container reach the host */
     return false;
 
   agent_instance_fail(s, i, "network",

@@ -29,6 +29,33 @@ void api_network_check_count(const struct api_cache *cache, const struct spec_se
   api_smap_clear(&new, NULL);
 }
 
+/* ---- egress rules ---- */
+
+void api_network_check_egress(const struct api_cache *cache, const struct spec_set *set, struct spec_faults *faults) {
+  if (cluster_has_overlay(cache))
+    return;
+
+  const Model__ClusterSpec *cluster = set->cluster ? set->cluster : api_cache_cluster(cache, NULL);
+  size_t services = 0, jobs = 0;
+
+  for (size_t i = 0; i < set->service_count; i++) {
+    const Model__ServiceSpec *spec = set->services[i];
+    size_t place = spec->job ? jobs++ : services++;
+    struct spec_networks networks;
+    spec_networks(spec, cluster, &networks);
+
+    bool has_rules = spec->compose ? spec_has_egress_entries(spec) : spec->egress != NULL;
+    if (!has_rules || networks.count < 2)
+      continue;
+
+    char path[64];
+    snprintf(path, sizeof path, "%s[%zu].egress", spec->job ? "jobs" : "services", place);
+    spec_fault_add(faults, "", 0, 0, path,
+                   "%s has egress rules and several networks, which needs the private network: use one network, or give the nodes routable addresses",
+                   spec->name);
+  }
+}
+
 /* ---- after a change of the range ---- */
 
 static bool is_outside(const struct api_cache *cache, struct overlay_range subnet, const Model__Instance *instance) {

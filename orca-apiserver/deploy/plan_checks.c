@@ -199,6 +199,7 @@ void plan_check_set(struct scope *scope, Model__ServiceSpec *const *staying, siz
   major_versions_check_set(cache, set, faults);
   image_volumes_check_deploy(cache, set, faults);
   api_network_check_count(cache, set, faults);
+  api_network_check_egress(cache, set, faults);
   check_volume_drivers(cache, set, cluster, faults);
   check_domains(scope, cluster, faults);
   check_api_domain(set, list, others, faults);

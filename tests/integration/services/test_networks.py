@@ -1,5 +1,6 @@
 """Services on several networks where Docker answers names, and where a project or a volume may be. tests/cluster/test_service_networks.py has the private network."""
 import contextlib
+import json
 import socket
 
 import pytest
@@ -41,13 +42,19 @@ def test_a_shared_database_stays_on_the_network_of_its_project(cluster):
 
 
 @pytest.mark.long
-def test_a_service_on_several_internal_networks_starts(cluster):
+def test_a_service_on_several_internal_networks_starts(cluster, tmp_path):
     make_image()
     networks = "".join(f'[[network]]\nname = "{name}"\nprojects = ["shop"]\ninternal = true\n' for name in ("data", "cache"))
     (cluster.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n{networks}')
 
     cluster.deploy("shop", server("worker", 'networks = ["data", "cache"]') + server("db", 'network = "data"') + server("redis", 'network = "cache"'))
     assert reaches(cluster, "shop/worker", "db") and reaches(cluster, "shop/worker", "redis")
+
+    worker = {"image": IMAGE, "command": ["/bin/sleep", "9999"], "stop_signal": "SIGKILL", "networks": ["one", "two"]}
+    compose = {"services": {"worker": worker}, "networks": {"one": {"internal": True}, "two": {"internal": True}}}
+    (tmp_path / "compose.yaml").write_text(json.dumps(compose))
+    cluster.ctl("deploy", "-f", str(tmp_path / "compose.yaml"), "-p", "blog")
+    assert cluster.running("blog/worker")
 
 
 @pytest.mark.long

@@ -218,7 +218,7 @@ static void test_an_instance_keeps_an_address_that_no_other_has(void **state) {
 }
 
 #define TWO_NETWORKS "networks = ['front', 'back']\n"
-#define EGRESS "egress.allow = []\n"
+#define EGRESS "egress.allow = ['192.0.2.1']\n"
 
 /* Assigns PROJECT/api.1. */
 static void assign(const char *project, const char *keys) {
@@ -271,7 +271,8 @@ static void test_egress_rules_on_several_networks_need_the_overlay(void **state)
 
   assign("one", EGRESS);
   assign("open", TWO_NETWORKS);
-  assert_int_equal(rig.starts, 2);
+  assign("compose", TWO_NETWORKS "egress.allow = []\n"); /* internal networks, as released versions store them */
+  assert_int_equal(rig.starts, 3);
   rig_finish();
 }
 
@@ -300,6 +301,10 @@ static void test_a_container_with_egress_rules_joins_no_earlier_network(void **s
   Model__ServiceSpec spec = *agent_instance_spec(instance("shop/api.1"));
   assert_non_null(agent_network_before_overlay(&rig.core, &spec));
   spec.egress = &egress;
+  assert_non_null(agent_network_before_overlay(&rig.core, &spec));
+
+  egress.allow = (char *[]){(char[]){"192.0.2.1"}};
+  egress.n_allow = 1;
   assert_null(agent_network_before_overlay(&rig.core, &spec));
   rig_finish();
 }
