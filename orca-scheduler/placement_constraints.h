@@ -13,7 +13,7 @@ struct placement_constraints {
   const char **avoid;
   bool *has_volumes;
   bool *at_anchor, *has_services;
-  bool has_database; /* database_constrain() found a data directory, so the constraints are valid for only one instance */
+  bool has_database; /* database_constrain() found a shared data directory, so the constraints are valid for only one instance */
   char volume[PLACE_TEXT], anchor[PLACE_TEXT];
 };
 

@@ -7,6 +7,7 @@
 #include "common/spec/members.h"
 #include "common/text_elide.h"
 #include "orca-scheduler/member_placement.h"
+#include "orca-scheduler/place/database_placement.h"
 #include "orca-scheduler/place/place_filter.h"
 #include "orca-scheduler/placement_constraints.h"
 #include "orca-scheduler/volume_placement.h"
@@ -141,5 +142,7 @@ bool successor_is_blocked(const struct sched_state *state, const struct sched_se
     text_format_elided(why, ROLLOUT_TEXT, "%s", wait.why);
     return true;
   }
+  if (database_awaits_lost_node(state, service, revision, why))
+    return true;
   return !may_fit(&(struct trial){state, service, revision, member, RELEASE_ALL}, why);
 }

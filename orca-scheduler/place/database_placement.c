@@ -15,6 +15,7 @@ struct claim {
   const struct sched_revision *revision;
   const struct sched_instance *holder; /* the new instance must use its node; NULL: any node */
   char *why;                           /* ROLLOUT_TEXT bytes */
+  bool only_lost_nodes;                /* servers on other nodes are ignored */
 };
 
 /* The service's users may have no access to another project. */
@@ -41,10 +42,10 @@ static bool may_run(const struct claim *claim, const struct sched_instance *othe
   return !(other->record->job && status && status->phase == MODEL__PHASE__PHASE_EXITED);
 }
 
-/* A `shared` host path can also be a disposable directory on each node. Only earlier releases accepted several replicas on one. */
+/* Only earlier releases accepted several replicas on shared storage. Each may have a subdirectory, or a host path may differ on each node. */
 static bool is_directory_per_replica(const struct claim *claim, const struct data_use *own) {
   const Model__Service *record = claim->service->record;
-  if (!record || !own->is_host_path || own->is_of_sidecar)
+  if (!record || own->is_of_sidecar)
     return false;
   return record->replicas > 1 || record->replicas_mode == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
 }
@@ -74,6 +75,8 @@ static bool follow(struct claim *claim, const struct sched_instance *other) {
                        name_for(claim, other), node, node);
     return false;
   }
+  if (claim->only_lost_nodes)
+    return true;
   if (other->record->desired != MODEL__DESIRED__DESIRED_RUN || (claim->holder && claim->holder->counted != other->counted))
     return wait_for_stop(claim, other);
 
@@ -143,10 +146,24 @@ bool database_constrain(struct placement_constraints *constraints, const struct 
     if (!may_start)
       return false;
 
-    constraints->has_database = true;
+    constraints->has_database |= own.is_shared || claim.holder;
   }
 
   if (claim.holder)
     allow_only_holder(constraints, &claim);
   return true;
+}
+
+bool database_awaits_lost_node(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
+                               char why[ROLLOUT_TEXT]) {
+  struct claim claim = {.state = state, .service = service, .revision = revision, .only_lost_nodes = true};
+  struct data_use own;
+  claim.why = why;
+
+  for (size_t at = 0; data_directory_next(revision->spec, &at, &own);) {
+    AUTO_FREE char *id = own.id;
+    if (!follow_users(&claim, &own))
+      return true;
+  }
+  return false;
 }

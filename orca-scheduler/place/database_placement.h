@@ -14,5 +14,8 @@
 /* Narrows the constraints for one instance. Returns false, and sets `why`, if it must wait. */
 bool database_constrain(struct placement_constraints *constraints, const struct sched_state *state, const struct sched_service *service,
                         const struct sched_revision *revision, char why[ROLLOUT_TEXT]);
+/* Returns true, and sets `why`, if a new instance would wait for a server on a lost node. Stopping other instances cannot end that wait. */
+bool database_awaits_lost_node(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
+                               char why[ROLLOUT_TEXT]);
 
 #endif

@@ -190,6 +190,33 @@ static void clients_other_directories_and_stored_replicas_use_any_node(void **st
   assert_ptr_not_equal(rig_instance(r, "cache", 1)->counted, rig_instance(r, "cache", 2)->counted);
 }
 
+static void stored_replicas_on_a_shared_volume_use_any_node(void **state) {
+  struct rig *r = *state;
+  put_revision(r, "db", 1, VOLUME, NULL);
+  want(r, "db", 1, 1, 2);
+
+  assert_non_null(rig_instance(r, "db", 2)->counted);
+  assert_ptr_not_equal(rig_instance(r, "db", 1)->counted, rig_instance(r, "db", 2)->counted);
+}
+
+static void a_rollout_keeps_a_server_whose_successor_would_wait_for_a_lost_node(void **state) {
+  struct rig *r = *state;
+  run_job(r, VOLUME);
+  rig_put_running(r, "job", 1, "n1");
+  lose_n1(r);
+
+  /* The new directory of db is the one that the job uses. */
+  deploy(r, "db", VOLUME "env.PGDATA = '" DATA "/b'\n");
+  rig_put_running(r, "db", 1, rig_instance(r, "db", 1)->record->node);
+  pass(r, 0);
+  pass(r, 5000);
+  put_revision(r, "db", 2, VOLUME, NULL);
+  want(r, "db", 2, 1, 1);
+
+  assert_int_equal(rig_instance(r, "db", 1)->record->desired, MODEL__DESIRED__DESIRED_RUN);
+  assert_non_null(strstr(rig_service(r, "db")->rollout->phase, "orcactl node rm n1"));
+}
+
 static void a_canary_or_blue_green_server_is_replaced_stop_first(void **state) {
   static const char *const cases[] = {
       HOST_PATH "deploy.strategy = 'blue-green'\n",
@@ -227,6 +254,8 @@ int main(void) {
       TEST(a_server_on_a_lost_node_is_replaced_only_after_the_node_is_removed),
       TEST(a_fenced_server_is_replaced),
       TEST(clients_other_directories_and_stored_replicas_use_any_node),
+      TEST(stored_replicas_on_a_shared_volume_use_any_node),
+      TEST(a_rollout_keeps_a_server_whose_successor_would_wait_for_a_lost_node),
       TEST(a_canary_or_blue_green_server_is_replaced_stop_first),
       TEST(a_bind_mount_without_the_data_keeps_blue_green),
   };
