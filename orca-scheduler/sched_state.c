@@ -427,6 +427,8 @@ bool sched_instance_is_server(const struct sched_state *state, const struct sche
     return false;
   if (spec_is_server(revision->spec))
     return true;
+  if (!spec_may_be_awaited_server(revision->spec))
+    return false;
 
   for (size_t i = 0; i < state->count; i++) {
     const struct sched_service *other = state->list[i];

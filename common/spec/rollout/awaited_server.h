@@ -6,6 +6,8 @@
 
 #include "proto/model.pb-c.h"
 
+/* Returns false if spec_is_awaited_as_server() is false for every dependent. */
+bool spec_may_be_awaited_server(const Model__ServiceSpec *spec);
 /* dependent: a service or job of the same project. */
 bool spec_is_awaited_as_server(const Model__ServiceSpec *spec, const Model__ServiceSpec *dependent);
 

@@ -6,6 +6,7 @@
 #include "tests/unit/apiserver/deploys/deploy_world.h"
 
 #define DB(image, more) "{'project':'shop','name':'db','restart':'on-failure','image':'" image "'" more "}"
+#define ZEROS "00000000000000000000000000000000"
 #define COMPOSE_CLIENT(key) "," SERVICE("web", "'compose':{'exclusive':true},'" key "':['db']")
 
 static void expect_after_exit(const char *services, bool is_server) {
@@ -55,6 +56,7 @@ static void a_one_shot_service_stays_completed(void **state) {
   expect_after_exit(DB("mongo:7", ",'command':['mongod','--repair']"), false);
   expect_after_exit(DB("mongo:7", ",'command':['sh','-c','mongod --repair --quiet']"), false);
   expect_after_exit(DB("x:1", "") COMPOSE_CLIENT("starts_after"), false);
+  expect_after_exit(DB("orca.internal/shop/db@sha256:" ZEROS ZEROS, "") COMPOSE_CLIENT("depends_on"), false);
   expect_after_exit(DB("x:1", "") "," SERVICE("web", "'depends_on':['db']"), false);
   expect_after_exit(DB("x:1", ",'command':['setup'],'readiness':{'exec':['sh','-c','[ -f ca.crt ]']}") COMPOSE_CLIENT("depends_on"), false);
 }
