@@ -137,11 +137,26 @@ static bool awaits_rerun(const struct sched_service *service, const struct sched
   return dependencies_is_rolling_out(service) && outcome_of(other) == JOB_OUTCOME_OPEN;
 }
 
-/* revision may be NULL. */
-static bool has_new_volume(const struct sched_state *state, const char *project, const struct sched_revision *revision, int64_t since_ms) {
+/* Returns whether the service had no volume at that path at the given time. False if the revision of that time has been pruned. */
+static bool was_mounted_later(const struct sched_service *service, const char *target, int64_t ms) {
+  const Model__ServiceSpec *earlier = NULL;
+  for (size_t i = 0; i < service->revision_count; i++)
+    if (service->revisions[i]->record->created_ms <= ms)
+      earlier = service->revisions[i]->spec;
+
+  for (size_t i = 0; earlier && i < earlier->n_volumes; i++)
+    if (strcmp(PB_STR(earlier->volumes[i]->target), target) == 0)
+      return false;
+  return earlier != NULL;
+}
+
+/* An additional volume has never held the job's work, so it does not count. revision may be NULL. */
+static bool has_new_volume(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
+                           int64_t since_ms) {
   for (size_t i = 0; revision && i < revision->spec->n_volumes; i++) {
-    const struct sched_volume *volume = sched_volumes_find(&state->volumes, project, revision->spec->volumes[i]->source);
-    if (volume && volume_is_new_since(volume->itself, since_ms))
+    const Model__Volume *mount = revision->spec->volumes[i];
+    const struct sched_volume *volume = sched_volumes_find(&state->volumes, service->project, mount->source);
+    if (volume && volume_is_new_since(volume->itself, since_ms) && !was_mounted_later(service, PB_STR(mount->target), since_ms))
       return true;
   }
   return false;
@@ -160,13 +175,12 @@ static bool has_lost_its_work(const struct sched_state *state, const struct sche
   /* A volume that only the failed revision mounts has never held that work. */
   const struct sched_revision *succeeded = sched_service_revision(job, past->succeeded_revision);
   const struct sched_revision *revision = succeeded ? succeeded : current;
-  if (has_new_volume(state, job->project, revision, past->last_success_ms))
+  if (has_new_volume(state, job, revision, past->last_success_ms))
     return true;
 
   for (size_t n = 0; spec_dependency(revision->spec, n); n++) {
     const struct sched_service *other = sched_state_referenced(state, job->project, spec_dependency(revision->spec, n));
-    if (other && other->record &&
-        has_new_volume(state, other->project, sched_service_revision(other, other->record->revision), past->last_success_ms))
+    if (other && other->record && has_new_volume(state, other, sched_service_revision(other, other->record->revision), past->last_success_ms))
       return true;
   }
   return false;

@@ -1,5 +1,6 @@
 /* depends_on and starts_after, and services that complete: from records to transactions. */
 #include "orca-scheduler/job_core.h"
+#include "orca-scheduler/successor.h"
 #include "tests/unit/scheduler/core_rig.h"
 
 #include "common/spec/spec.h"
@@ -16,7 +17,7 @@ static void deploy(struct rig *r, const char *kind, const char *name, uint64_t r
   snprintf(toml, sizeof toml, "[[%s]]\nname = \"%s\"\nimage = \"x\"\n%s\n", kind, name, keys);
   assert_int_equal(spec_parse_services("f", toml, strlen(toml), "shop", &set, &faults), 0);
   Model__ServiceSpec spec = *set.services[0];
-  rig_put_revision(r, name, revision, &spec, NOW);
+  rig_put_revision(r, name, revision, &spec, r->now);
   Model__Service service = MODEL__SERVICE__INIT;
   Model__Job job = MODEL__JOB__INIT;
   PB_SET(&service, revision, revision);
@@ -457,6 +458,20 @@ static void an_exited_compose_server_without_a_port_is_not_ready(void **state) {
   assert_true(placed(r, "app"));
 }
 
+static void an_additional_volume_of_the_database_does_not_block_a_restart(void **state) {
+  struct rig *r = *state;
+  const char *job_keys = COMPOSE "starts_after = [\"db\"]";
+  initialize(r, job_keys, "");
+  switch_volume(r, MODEL__VOLUME_FILL__FILL_EMPTY);
+  deploy(r, "service", "db", 2, 1, DATA);
+  deploy(r, "job", "init", 2, 2, job_keys);
+
+  char why[ROLLOUT_TEXT];
+  const struct sched_service *app = rig_service(r, "app");
+  if (successor_is_blocked(sched_core_state(r->core), app, app->revisions[0], 0, why))
+    fail_msg("%s", why);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
 
 int main(void) {
@@ -480,6 +495,7 @@ int main(void) {
       TEST(a_failed_rerun_after_a_reset_holds_dependents_until_a_success),
       TEST(a_reverted_reset_of_the_database_releases_dependents),
       TEST(a_failed_job_on_prepared_data_does_not_block_a_restart),
+      TEST(an_additional_volume_of_the_database_does_not_block_a_restart),
       TEST(an_exited_compose_server_without_a_port_is_not_ready),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
