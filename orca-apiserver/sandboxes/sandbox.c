@@ -67,7 +67,7 @@ int sandbox_check_not_stopped(const struct api_cache *cache, const char *name, s
   for (const Model__Instance *instance; (instance = api_next(&all));) {
     const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
     if (status && status->phase == MODEL__PHASE__PHASE_WAITING && strncmp(PB_STR(status->reason), SANDBOX_STOPPED, strlen(SANDBOX_STOPPED)) == 0)
-      return err_set(err, ERR_NO_SPACE, "on node %s, %s", PB_STR(instance->node), status->reason);
+      return err_set(err, ERR_CONFLICT, "on node %s, %s", PB_STR(instance->node), status->reason);
   }
   return 0;
 }

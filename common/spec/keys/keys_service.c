@@ -389,7 +389,8 @@ static const struct spec_key service_keys[] = {
      .help = "Number of retries for a failed run, with exponential backoff from 1 second up to 5 minutes."},
     {KEY("reschedule", REACH_NOTHING), .kind = SPEC_BOOL, .flags = SPEC_OF_JOB, .within = "job",
      .otherwise = "(true; false for a Compose job without a schedule)",
-     .help = "Restart a run if its node is lost, up to three times in addition to `retries`. Set to `false` for work that must not run twice."},
+     .help = "Repeat a run that a node failure, reboot or `docker stop` interrupts, up to three times in addition to `retries`. Set to `false` for "
+             "work that must not run twice: `retries` then applies only to the program's own failures."},
     {KEY("timeout", REACH_NOTHING), .kind = SPEC_DURATION, .flags = SPEC_OF_JOB, .within = "job", .field = "timeout_ms", .min = 1000, .max = MS_MAX,
      .otherwise = "(none)", .help = "Timeout for each attempt, measured from its assignment to a node. The attempt is stopped when it expires."},
     {KEY("history", REACH_NOTHING), .kind = SPEC_INTEGER, .flags = SPEC_OF_JOB, .within = "job", .min = 1, .max = 1000, .otherwise = "20",

@@ -22,6 +22,7 @@
 #define LOG_BYTES 4096u
 #define CLEANUP_WAIT_MS 30000 /* the removal continues without the operation */
 #define RUN_LOG_WAIT_MS 5000
+#define NODE_WAIT_MS 300000 /* counts from the start of the phase */
 
 struct attempt { /* the current sandbox */
   const struct operation_round *round;
@@ -170,6 +171,19 @@ static bool has_settled(const struct attempt *a, Model__RehearsedService *report
   return !startup.instance || !status || !min_ready_ms || a->round->now_ms - status->ready_since_ms >= min_ready_ms;
 }
 
+/* Without its agent or Docker, a node's last reported status says nothing about the container. */
+static bool is_observable(const struct attempt *a, size_t index) {
+  const char *node = sandbox_node_of(a->sandbox, a->sandbox->services[index]);
+  if (node_can_work(a->round->cache, node))
+    return true;
+
+  if (a->round->now_ms - a->operation->phase_ms > NODE_WAIT_MS) {
+    AUTO_FREE char *error = xasprintf("the agent or Docker is not responding on node %s: check `orcactl nodes`, then retry", node);
+    reject(a, step_of(a, REHEARSAL_STEP_START, report_of(a, index)), false, error);
+  }
+  return false;
+}
+
 /* instances: receives the running instance of each service; may be NULL. */
 static bool all_have_settled(const struct attempt *a, const Model__Instance **instances) {
   for (size_t i = 0; i < a->sandbox->n_services; i++) {
@@ -177,8 +191,7 @@ static bool all_have_settled(const struct attempt *a, const Model__Instance **in
     if (report_of(a, i)->job)
       continue;
 
-    /* Without its agent, the last reported status says nothing about the container. */
-    if (!node_can_work(a->round->cache, sandbox_node_of(a->sandbox, a->sandbox->services[i])) || !has_settled(a, report_of(a, i), &instance))
+    if (!is_observable(a, i) || !has_settled(a, report_of(a, i), &instance))
       return false;
     if (instances)
       instances[i] = instance;
