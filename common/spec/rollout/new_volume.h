@@ -7,8 +7,6 @@
 
 #include "proto/model.pb-c.h"
 
-#define VOLUME_ORIGIN_EMPTY "began empty" /* VolumeCopy.origin after a reset */
-
 /* Returns whether the volume was created or reset after that time, or has been removed. volume may be NULL. */
 bool volume_is_new_since(const Model__VolumeRecord *volume, int64_t ms);
 

@@ -3,13 +3,27 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/rollout/checkpoint_gate.h"
 #include "common/spec/rollout/new_volume.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
-static bool has_new_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, int64_t ms) {
-  for (size_t i = 0; spec && i < spec->n_volumes; i++)
-    if (volume_is_new_since(volume_get(cache, spec->project, spec->volumes[i]->source, "", NULL), ms))
+/* When the job's current revision did its work. After a data rollback, the last success can be that of a discarded revision. */
+struct work_time {
+  int64_t earliest_ms, latest_ms;
+};
+
+static struct work_time find_work_time(const struct api_cache *cache, const Model__Job *job, const Model__JobState *state) {
+  const Model__Revision *revision = api_cache_revision(cache, job->project, job->name, job->revision);
+  bool is_known = !revision || state->succeeded_revision == job->revision;
+  return (struct work_time){is_known ? state->last_success_ms : revision->created_ms, state->last_success_ms};
+}
+
+static bool has_new_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, struct work_time work) {
+  for (size_t i = 0; spec && i < spec->n_volumes; i++) {
+    const Model__VolumeRecord *volume = volume_get(cache, spec->project, spec->volumes[i]->source, "", NULL);
+    if (volume && (volume_is_new_since(volume, work.latest_ms) || volume->reset_ms > work.earliest_ms))
       return true;
+  }
   return false;
 }
 
@@ -33,16 +47,18 @@ bool init_job_is_due(const struct api_cache *cache, const struct spec_set *set, 
 
   const Model__Job *record = api_cache_job(cache, job->project, job->name, NULL);
   const Model__JobState *state = api_cache_job_state(cache, job->project, job->name);
-  if (!record || !state || state->created_ms != record->created_ms || state->succeeded_revision != record->revision)
+  if (!record || !state || state->created_ms != record->created_ms || job_completed_revision(record, state) != record->revision)
     return false;
-  if (record->suspended || has_new_volume(cache, job, state->last_success_ms))
+
+  struct work_time work = find_work_time(cache, record, state);
+  if (record->suspended || has_new_volume(cache, job, work))
     return true;
 
   /* A migration prepares the volume of the database that it depends on. */
   for (size_t i = 0; spec_dependency(job, i); i++) {
     const Model__Service *dependency = api_cache_service(cache, job->project, spec_dependency(job, i), NULL);
     const Model__ServiceSpec *deployed = api_service_spec(cache, dependency);
-    if (has_new_volume(cache, deployed, state->last_success_ms) || gets_new_volume(cache, set, deployed))
+    if (has_new_volume(cache, deployed, work) || gets_new_volume(cache, set, deployed))
       return true;
   }
   return false;

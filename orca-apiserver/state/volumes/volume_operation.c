@@ -143,9 +143,26 @@ static bool is_failover(const Model__VolumeRecord *record) {
   return volume_standby(record) && volume_standby(record)->number == record->operation->copy;
 }
 
+/* record: before the switch. */
+static bool is_reset(const Model__VolumeRecord *record) {
+  const Model__VolumeOperation *op = record->operation;
+  return op->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH && volume_copy(record, op->copy)->role == MODEL__COPY_ROLE__COPY_NEW;
+}
+
+/* Returns `reset_ms` after the switch. A move or failover keeps the content, and so does a rollback to a snapshot from after the reset. */
+static int64_t next_reset_ms(const Model__VolumeRecord *record, int64_t now_ms) {
+  const Model__VolumeOperation *op = record->operation;
+  if (is_reset(record))
+    return now_ms;
+  if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE || is_failover(record))
+    return record->reset_ms;
+
+  const Model__VolumeCopy *snapshot = op->work == MODEL__VOLUME_WORK__VOLUME_WORK_ROLLBACK ? volume_copy(record, op->source) : NULL;
+  return snapshot && snapshot->moment_ms >= record->reset_ms ? record->reset_ms : 0;
+}
+
 static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeRecord *before) {
   const Model__VolumeOperation *op = record->operation;
-  bool is_reset = volume_copy(before, op->copy)->role == MODEL__COPY_ROLE__COPY_NEW;
   if (op->fill == MODEL__VOLUME_FILL__FILL_TRANSFER)
     volume_edit_event(edit, record, "info", "volume.moved", "was moved to %s from %s", op->node, volume_home(before));
   else if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE)
@@ -159,7 +176,7 @@ static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord 
                       PB_STR(op->by));
   else if (is_failover(before))
     volume_edit_event(edit, record, "warn", "volume.failed_over", "failed over to its standby copy on %s, requested by %s", op->node, PB_STR(op->by));
-  else if (is_reset)
+  else if (is_reset(before))
     volume_edit_event(edit, record, "warn", "volume.reset", "was reset on %s by %s", op->node, PB_STR(op->by));
   else
     volume_edit_event(edit, record, "warn", "volume.reverted", "was reverted to copy %u on %s by %s", op->copy, op->node, PB_STR(op->by));
@@ -214,6 +231,7 @@ static void switch_copies(struct volume_edit *edit, const struct volume_group *g
     Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
     const Model__VolumeOperation *op = record->operation;
     uint32_t next = op->into ? op->into : op->copy;
+    PB_SET(record, reset_ms, next_reset_ms(record, edit->now_ms));
     rollback_members_mark_copy(record, next);
     update_placeholder(record, next);
     replace_current(edit, record, next);

@@ -6,13 +6,13 @@
 #include "common/bus/pb.h"
 #include "common/mutant.h"
 #include "common/spec/spec_table.h"
-#include "common/spec/rollout/new_volume.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_links.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
+#define VOLUME_ORIGIN_EMPTY "began empty" /* VolumeCopy.origin after a reset */
 #define STORAGE(name) MODEL__VOLUME_STORAGE__STORAGE_##name
 #define FILL(name) MODEL__VOLUME_FILL__FILL_##name
 
@@ -568,6 +568,7 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
   api_set_text(&to->id, record->id);
   api_set_text(&to->reason, record->reason);
   to->created_ms = record->created_ms;
+  PB_SET(to, reset_ms, record->reset_ms);
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     Model__VolumeCopy *moved = volume_add_copy(edit, to, PB_STR(copy->node), copy->name, copy->role, copy->origin);

@@ -128,6 +128,39 @@ def test_a_migration_runs_for_an_empty_volume_but_not_after_a_revert(c, tmp_path
 
 
 @pytest.mark.long
+def test_a_migration_runs_for_an_empty_volume_despite_rollbacks_and_moves(c, tmp_path):
+    def write(version):
+        web = box(volumes=["data:/data"], depends_on={"migrate": {"condition": "service_completed_successfully"}})
+        web["x-orca"]["deploy"]["checkpoint"] = True
+        project.write(migrate=box(f"echo {version} >/data/schema", volumes=["data:/data"]) | {"x-orca": {}}, web=web)
+
+    def schema_after_deploy():
+        project.ctl("deploy")
+        assert "Nothing to change" in project.ctl("deploy")
+        [web] = c.running("schema/web")
+        return docker("exec", web["Id"], "/bin/cat", "/data/schema", check=False).strip()
+
+    project = Project(c, tmp_path / "schema")
+    for version in (1, 2):
+        write(version)
+        project.ctl("deploy")
+    project.ctl("rollback", "schema/web", "--with-data", "--yes")
+    write(1)
+    assert "Nothing to change" in project.ctl("deploy")
+
+    project.ctl("volume", "reset", "schema/data", "--yes")
+    assert schema_after_deploy() == "1"
+
+    project.ctl("rollback", "schema/web", "--with-data", "--yes")  # to the empty volume
+    assert schema_after_deploy() == "1"
+
+    project.ctl("volume", "reset", "schema/data", "--yes")
+    c.join("n2")
+    project.ctl("volume", "move", "schema/data", "n2", "--yes")
+    assert schema_after_deploy() == "1"
+
+
+@pytest.mark.long
 def test_dependents_do_not_start_after_a_failed_rerun(c, tmp_path):
     init = box("[ ! -e /state/ran ] && echo >/state/ran", volumes=["data:/data", "state:/state"]) | {"x-orca": {}}
     web = box(volumes=["data:/data"], depends_on={"init": {"condition": "service_completed_successfully"}})

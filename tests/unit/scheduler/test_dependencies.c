@@ -364,15 +364,11 @@ static void a_compose_job_is_retried_only_after_its_own_failure(void **state) {
   assert_false(placed(r, "app"));
 }
 
-/* fill: how the last operation of shop/data, which has just ended, made its active copy. */
-static void switch_volume(struct rig *r, Model__VolumeFill fill) {
+/* Resets shop/data, or reverts the reset. */
+static void switch_volume(struct rig *r, bool is_reset) {
   Model__VolumeRecord record = *sched_volumes_find(&sched_core_state(r->core)->volumes, "shop", "data")->itself;
-  Model__VolumeOperation operation = MODEL__VOLUME_OPERATION__INIT;
   r->now += MINUTE;
-  PB_SET(&operation, work, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH);
-  PB_SET(&operation, fill, fill);
-  PB_SET(&operation, requested_ms, r->now);
-  record.last_operation = &operation;
+  PB_SET(&record, reset_ms, is_reset ? r->now : 0);
 
   rig_put(r, KEY_VOLUMES "shop/data", &record.base);
   r->now += MINUTE;
@@ -398,7 +394,7 @@ static void initialize(struct rig *r, const char *job_keys, const char *db_keys)
 
 static void fail_rerun_after_reset(struct rig *r, const char *job_keys, const char *db_keys) {
   initialize(r, job_keys, db_keys);
-  switch_volume(r, MODEL__VOLUME_FILL__FILL_EMPTY);
+  switch_volume(r, true);
   deploy(r, "job", "init", 2, 2, job_keys);
   deploy(r, "service", "app", 1, 2, AFTER_INIT);
   report(r, "init", ended(1, false));
@@ -425,7 +421,7 @@ static void a_reverted_reset_of_the_database_releases_dependents(void **state) {
   struct rig *r = *state;
   fail_rerun_after_reset(r, COMPOSE "depends_on = [\"db\"]", DATA);
 
-  switch_volume(r, MODEL__VOLUME_FILL__FILL_NONE);
+  switch_volume(r, false);
   assert_true(placed(r, "app"));
 }
 
@@ -462,7 +458,7 @@ static void an_additional_volume_of_the_database_does_not_block_a_restart(void *
   struct rig *r = *state;
   const char *job_keys = COMPOSE "starts_after = [\"db\"]";
   initialize(r, job_keys, "");
-  switch_volume(r, MODEL__VOLUME_FILL__FILL_EMPTY);
+  switch_volume(r, true);
   deploy(r, "service", "db", 2, 1, DATA);
   deploy(r, "job", "init", 2, 2, job_keys);
 
