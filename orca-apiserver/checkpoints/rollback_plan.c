@@ -30,7 +30,7 @@ const Model__Checkpoint *rollback_choose_checkpoint(const struct api_cache *cach
   const Model__Checkpoint *latest = checkpoint_latest(cache, project, name);
   if (!id && !latest) {
     const char *remedy = spec_takes_checkpoints(api_service_spec(cache, service))
-                             ? "the next deploy takes one. See `orcactl checkpoint list`"
+                             ? "deploys take one if its data is in volumes, or in `host_paths` of [service.backup]"
                              : "set `checkpoint = true` in [service.deploy] to take one before each deploy";
     err_set(err, ERR_NOT_FOUND, "%s/%s has no checkpoint: %s, or restore a backup", project, name, remedy);
     return NULL;

@@ -13,6 +13,7 @@
 #include "common/string_match.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/access/rule_secrets.h"
+#include "orca-apiserver/checkpoints/checkpoint_warnings.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/commands/deploy_commands.h"
 #include "orca-apiserver/deploy/network_limits.h"
@@ -297,6 +298,7 @@ void deploy_answer_warnings(struct api_request *r, const struct spec_set *set, c
     free(text);
   }
   standby_warnings(set, json);
+  checkpoint_warnings(set, add_text, json);
   team_deploy_warnings(cache, set, json);
   image_volumes_deploy_warnings(cache, set, json);
   renamed_volumes_find(cache, set, &(struct renamed_volumes){plan_removes, warn_of_volume, &(struct volume_warnings){plan, json}, NULL});

@@ -1,5 +1,8 @@
 /* Servers that exit with code 0, and deploys that change a database's password. */
 #include "common/json.h"
+#include "common/alloc.h"
+#include "common/cleanup.h"
+#include "orca-apiserver/checkpoints/checkpoint_warnings.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
 #include "orca-apiserver/state/dependencies/service_startup.h"
 #include "orca-apiserver/views/status_view.h"
@@ -61,6 +64,34 @@ static void a_one_shot_service_stays_completed(void **state) {
   expect_after_exit(DB("x:1", ",'command':['setup'],'readiness':{'exec':['sh','-c','[ -f ca.crt ]']}") COMPOSE_CLIENT("depends_on"), false);
 }
 
+static void count_warning(void *arg, const char *text) {
+  assert_non_null(strstr(text, "shop/db has its data in the bind mount /srv/pg"));
+  ++*(unsigned *)arg;
+}
+
+static unsigned warnings_about_checkpoints(const char *db_keys, const char *web_keys) {
+  AUTO_FREE char *toml =
+      xasprintf("[[service]]\nname = 'db'\nimage = 'postgres:16'\n%s\n[[service]]\nname = 'web'\nimage = 'x:1'\n%s\n", db_keys, web_keys);
+  AUTO(spec_set_free) struct spec_set set = {0};
+  struct spec_faults faults = {0};
+  assert_int_equal(spec_parse_services("f", toml, strlen(toml), "shop", &set, &faults), 0);
+
+  unsigned count = 0;
+  checkpoint_warnings(&set, count_warning, &count);
+  return count;
+}
+
+#define BIND_MOUNT "mounts = ['/srv/pg:/var/lib/postgresql/data:rw']\n"
+#define CHECKPOINT "deploy.checkpoint = true"
+
+static void a_database_that_checkpoints_omit_gets_a_warning(void **state) {
+  (void)state;
+  assert_int_equal(warnings_about_checkpoints(BIND_MOUNT, CHECKPOINT), 1);
+  assert_int_equal(warnings_about_checkpoints(BIND_MOUNT, ""), 0);
+  assert_int_equal(warnings_about_checkpoints(BIND_MOUNT "backup.host_paths = ['/srv/pg']", CHECKPOINT), 0);
+  assert_int_equal(warnings_about_checkpoints("volumes = ['data:/var/lib/postgresql/data']", CHECKPOINT), 0);
+}
+
 static bool warns_of_password(const char *services) {
   void *state;
   setup(&state);
@@ -94,6 +125,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_exited_server_is_degraded_and_a_deploy_starts_it),
       cmocka_unit_test(a_one_shot_service_stays_completed),
+      cmocka_unit_test(a_database_that_checkpoints_omit_gets_a_warning),
       cmocka_unit_test(only_a_stored_password_gets_a_warning),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
