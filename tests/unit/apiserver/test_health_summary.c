@@ -83,6 +83,18 @@ static void jobs(void **state) {
   last.reason = reason;
   headline_job(&h, &job, &told, &last, NULL);
   assert_string_equal(line(&h), "Not healthy: the last run of job shop/nightly failed: exit code 3");
+
+  Model__Job rolled_back = job;
+  Model__DataRestore restore = {.revision = 1, .last_revision = 2};
+  rolled_back.restored = &restore;
+  h = (struct health_summary){0};
+  last.revision = 2;
+  headline_job(&h, &rolled_back, &told, &last, NULL);
+  assert_int_equal(h.wrong, 0);
+  last.revision = 3;
+  headline_job(&h, &rolled_back, &told, &last, NULL);
+  assert_int_equal(h.wrong, 1);
+
   last.state = MODEL__RUN_STATE__RUN_TIMED_OUT;
   h = (struct health_summary){0};
   headline_job(&h, &job, &told, &last, NULL);
