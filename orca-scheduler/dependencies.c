@@ -123,6 +123,39 @@ static const struct sched_instance *active_instance(const struct sched_service *
   return NULL;
 }
 
+/* ---- indirect dependencies ---- */
+
+struct chain {
+  const struct sched_service *list[CHAIN_MAX];
+  size_t count;
+  bool includes_services;
+};
+
+/* by_start: `starts_after` does not wait for a job's result. */
+static void add_to_chain(struct chain *chain, const char *project, const struct sched_service *other, bool by_start) {
+  const struct sched_revision *revision = other && strcmp(other->project, project) == 0 ? sched_service_deployed(other) : NULL;
+  if (!revision || chain->count == CHAIN_MAX)
+    return;
+
+  const Model__JobRules *job = revision->spec->job;
+  bool belongs = job ? !by_start && !*PB_STR(job->schedule) : chain->includes_services;
+  for (size_t i = 0; belongs && i < chain->count; i++)
+    belongs = chain->list[i] != other;
+  if (belongs)
+    chain->list[chain->count++] = other;
+}
+
+/* Adds what the chain's entries depend on within their project, directly or through one another. */
+static void complete_chain(struct chain *chain, const struct sched_state *state) {
+  for (size_t i = 0; i < chain->count; i++) {
+    const char *project = chain->list[i]->project;
+    const Model__ServiceSpec *spec = sched_service_deployed(chain->list[i])->spec;
+
+    for (size_t n = 0; spec_dependency(spec, n); n++)
+      add_to_chain(chain, project, sched_state_referenced(state, project, spec_dependency(spec, n)), n >= spec->n_depends_on);
+  }
+}
+
 /* ---- one name of a spec ---- */
 
 /* A plan knows only the revisions of jobs, and assumes that they succeed. */
@@ -162,6 +195,20 @@ static bool has_new_volume(const struct sched_state *state, const struct sched_s
   return false;
 }
 
+/* Returns whether the job, in that revision, or a service that it depends on has a new volume. */
+static bool prepares_new_volume(const struct sched_state *state, const struct sched_service *job, const struct sched_revision *revision,
+                                int64_t since_ms) {
+  if (has_new_volume(state, job, revision, since_ms))
+    return true;
+
+  for (size_t n = 0; spec_dependency(revision->spec, n); n++) {
+    const struct sched_service *other = sched_state_referenced(state, job->project, spec_dependency(revision->spec, n));
+    if (other && other->record && has_new_volume(state, other, sched_service_revision(other, other->record->revision), since_ms))
+      return true;
+  }
+  return false;
+}
+
 /* Returns whether the job is a Compose init job whose last success prepared data that is gone, and whose rerun has not succeeded. */
 static bool has_lost_its_work(const struct sched_state *state, const struct sched_service *job) {
   const Model__JobState *past = job_state_of(job);
@@ -174,22 +221,27 @@ static bool has_lost_its_work(const struct sched_state *state, const struct sche
 
   /* A volume that only the failed revision mounts has never held that work. */
   const struct sched_revision *succeeded = sched_service_revision(job, past->succeeded_revision);
-  const struct sched_revision *revision = succeeded ? succeeded : current;
-  if (has_new_volume(state, job, revision, past->last_success_ms))
+  if (prepares_new_volume(state, job, succeeded ? succeeded : current, past->last_success_ms))
     return true;
 
-  for (size_t n = 0; spec_dependency(revision->spec, n); n++) {
-    const struct sched_service *other = sched_state_referenced(state, job->project, spec_dependency(revision->spec, n));
-    if (other && other->record && has_new_volume(state, other, sched_service_revision(other, other->record->revision), past->last_success_ms))
+  struct chain chain = {.list = {job}, .count = 1};
+  complete_chain(&chain, state);
+  for (size_t i = 1; i < chain.count; i++)
+    if (prepares_new_volume(state, chain.list[i], sched_service_deployed(chain.list[i]), past->last_success_ms))
       return true;
-  }
   return false;
 }
 
-/* n: as for spec_dependency(). */
-static bool is_met(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision, size_t n,
-                   const struct sched_service *other) {
-  bool was_complete = has_been_complete(service, revision), by_start = n >= revision->spec->n_depends_on;
+struct dependency {
+  const struct sched_service *other; /* NULL: it does not exist */
+  const char *name;
+  bool by_start; /* `starts_after` */
+};
+
+static bool is_met(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
+                   struct dependency dependency) {
+  const struct sched_service *other = dependency.other;
+  bool was_complete = has_been_complete(service, revision), by_start = dependency.by_start;
   if (!by_start && (awaits_rerun(service, revision, other) || has_lost_its_work(state, other)))
     return false;
   if (is_simulated_job(state, other) || (was_complete && (by_start || job_of(other))) || MUTANT(START_OUT_OF_ORDER))
@@ -203,14 +255,34 @@ static bool is_met(const struct sched_state *state, const struct sched_service *
   return is_ready(state, other, needed_instances(other, was_complete), revision->spec->job || !was_complete);
 }
 
+/* Returns whether the n-th dependency, as for spec_dependency(), makes the revision wait. *ret is that dependency, or a job behind it: new code
+ * must not overtake its migration because an unchanged job or an old instance stands between them. Only Compose services wait through services. */
+static bool find_unmet(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision, size_t n,
+                       struct dependency *ret) {
+  const char *name = spec_dependency(revision->spec, n);
+  *ret = (struct dependency){sched_state_referenced(state, service->project, name), name, n >= revision->spec->n_depends_on};
+  if (!is_met(state, service, revision, *ret))
+    return true;
+
+  struct chain chain = {.includes_services = revision->spec->compose != NULL};
+  add_to_chain(&chain, service->project, ret->other, ret->by_start);
+  complete_chain(&chain, state);
+
+  for (size_t i = 1; i < chain.count; i++) {
+    *ret = (struct dependency){chain.list[i], chain.list[i]->name, false};
+    if (ret->other != service && job_of(ret->other) && !is_met(state, service, revision, *ret))
+      return true;
+  }
+  return false;
+}
+
 /* The first that the revision waits for; NULL: none, or one that does not exist. */
 static const struct sched_service *first_awaited(const struct sched_state *state, const struct sched_service *service,
                                                  const struct sched_revision *revision) {
-  for (size_t n = 0; spec_dependency(revision->spec, n); n++) {
-    const struct sched_service *other = sched_state_referenced(state, service->project, spec_dependency(revision->spec, n));
-    if (!is_met(state, service, revision, n, other))
-      return other;
-  }
+  struct dependency unmet;
+  for (size_t n = 0; spec_dependency(revision->spec, n); n++)
+    if (find_unmet(state, service, revision, n, &unmet))
+      return unmet.other;
   return NULL;
 }
 
@@ -257,12 +329,14 @@ void dependencies_check(const struct sched_state *state, const struct sched_serv
   }
 
   for (size_t n = 0; spec_dependency(revision->spec, n) && ret->state != DEPENDENCY_FAILED; n++) {
-    const char *name = spec_dependency(revision->spec, n);
-    const struct sched_service *other = sched_state_referenced(state, service->project, name);
-    if (is_met(state, service, revision, n, other))
+    struct dependency unmet;
+    if (!find_unmet(state, service, revision, n, &unmet))
       continue;
+
+    const struct sched_service *other = unmet.other;
+    const char *name = unmet.name;
     enum dependency_state prospect = prospect_of(state, other);
-    bool exists = other && (other->record || job_of(other)), by_start = n >= revision->spec->n_depends_on;
+    bool exists = other && (other->record || job_of(other)), by_start = unmet.by_start;
     if (prospect == DEPENDENCY_FAILED && by_start && *PB_STR(sched_service_revision(other, job_of(other)->revision)->spec->job->schedule))
       prospect = DEPENDENCY_STALLED;                                                    /* its next tick may start it */
     if (prospect == DEPENDENCY_FAILED && strcmp(other->project, service->project) != 0) /* whoever reads this may have no access to it */

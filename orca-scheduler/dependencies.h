@@ -4,6 +4,8 @@
  *   depends_on     all its instances are ready or completed  a run of its current revision has succeeded
  *   starts_after   one of its containers was started         likewise
  *
+ * A revision also waits for the jobs that such a job depends on, and a Compose revision for those of such a service.
+ *
  * A revision that has been complete once waits only for the services of depends_on: a restart or a move does not repeat the rest. It does wait
  * for a Compose job that must prepare a new or reset volume. Threads: none. */
 #ifndef ORCA_SCHEDULER_DEPENDENCIES_H

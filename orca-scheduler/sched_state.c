@@ -415,7 +415,7 @@ bool sched_instance_is_held(const struct sched_instance *instance) {
   return status && status->awaits_seed;
 }
 
-static const struct sched_revision *deployed_revision(const struct sched_service *service) {
+const struct sched_revision *sched_service_deployed(const struct sched_service *service) {
   if (service->record)
     return sched_service_revision(service, service->record->revision);
   return service->job && service->job->record ? sched_service_revision(service, service->job->record->revision) : NULL;
@@ -432,7 +432,7 @@ bool sched_instance_is_server(const struct sched_state *state, const struct sche
 
   for (size_t i = 0; i < state->count; i++) {
     const struct sched_service *other = state->list[i];
-    const struct sched_revision *dependent = strcmp(other->project, instance->service->project) == 0 ? deployed_revision(other) : NULL;
+    const struct sched_revision *dependent = strcmp(other->project, instance->service->project) == 0 ? sched_service_deployed(other) : NULL;
     if (dependent && spec_is_awaited_as_server(revision->spec, dependent->spec))
       return true;
   }

@@ -157,6 +157,8 @@ const struct sched_revision *sched_instance_revision(const struct sched_instance
 /* Returns the instance's status if it belongs to the current placement, else NULL. */
 const Model__InstanceStatus *sched_instance_status(const struct sched_instance *instance);
 bool sched_instance_is_held(const struct sched_instance *instance); /* it waits for a missing secret, or for the files of a seed */
+/* Returns the revision that the service or job should run, or NULL. */
+const struct sched_revision *sched_service_deployed(const struct sched_service *service);
 /* Returns whether the instance, which must have a record, is meant to keep running. */
 bool sched_instance_is_server(const struct sched_state *state, const struct sched_instance *instance);
 /* Whether it has done its work. A server never has, unless its record says so. */

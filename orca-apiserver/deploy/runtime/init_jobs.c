@@ -41,6 +41,35 @@ static bool gets_new_volume(const struct api_cache *cache, const struct spec_set
   return false;
 }
 
+struct volume_search {
+  const struct api_cache *cache;
+  const struct spec_set *set;
+  struct work_time work;
+  struct api_smap visited; /* names of jobs */
+};
+
+/* A migration prepares the volume of the database that it depends on, and so does a job that follows it. */
+static bool prepares_new_volume(struct volume_search *search, const Model__ServiceSpec *job) {
+  if (api_smap_has(&search->visited, job->name))
+    return false;
+
+  api_smap_slot(&search->visited, job->name);
+  if (has_new_volume(search->cache, job, search->work))
+    return true;
+
+  for (size_t i = 0; spec_dependency(job, i); i++) {
+    const Model__ServiceSpec *deployed = api_deployed_spec(search->cache, job->project, spec_dependency(job, i));
+    if (!deployed)
+      continue;
+
+    bool is_new = deployed->job ? prepares_new_volume(search, deployed)
+                                : has_new_volume(search->cache, deployed, search->work) || gets_new_volume(search->cache, search->set, deployed);
+    if (is_new)
+      return true;
+  }
+  return false;
+}
+
 bool init_job_is_due(const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *job) {
   if (!job->compose || !job->job || *PB_STR(job->job->schedule))
     return false;
@@ -49,19 +78,13 @@ bool init_job_is_due(const struct api_cache *cache, const struct spec_set *set, 
   const Model__JobState *state = api_cache_job_state(cache, job->project, job->name);
   if (!record || !state || state->created_ms != record->created_ms || job_completed_revision(record, state) != record->revision)
     return false;
-
-  struct work_time work = find_work_time(cache, record, state);
-  if (record->suspended || has_new_volume(cache, job, work))
+  if (record->suspended)
     return true;
 
-  /* A migration prepares the volume of the database that it depends on. */
-  for (size_t i = 0; spec_dependency(job, i); i++) {
-    const Model__Service *dependency = api_cache_service(cache, job->project, spec_dependency(job, i), NULL);
-    const Model__ServiceSpec *deployed = api_service_spec(cache, dependency);
-    if (has_new_volume(cache, deployed, work) || gets_new_volume(cache, set, deployed))
-      return true;
-  }
-  return false;
+  struct volume_search search = {cache, set, find_work_time(cache, record, state), {0}};
+  bool is_due = prepares_new_volume(&search, job);
+  api_smap_clear(&search.visited, NULL);
+  return is_due;
 }
 
 bool init_job_precedes(const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *service) {

@@ -161,6 +161,38 @@ def test_a_migration_runs_for_an_empty_volume_despite_rollbacks_and_moves(c, tmp
 
 
 @pytest.mark.long
+def test_a_chain_of_jobs_holds_its_service_and_runs_again_after_a_reset(c, tmp_path):
+    def after(job):
+        return {job: {"condition": "service_completed_successfully"}}
+
+    def write(version, script):
+        project.write(db=box(volumes=["data:/data"]), migrate=box(script, depends_on=["db"]) | {"x-orca": {}},
+                      seed=box("true", depends_on=after("migrate")) | {"x-orca": {}},
+                      web=box(depends_on=after("seed"), environment={"VERSION": version}),
+                      worker=box(depends_on=["web"], environment={"VERSION": version}))
+
+    def runs(job):
+        return len(json.loads(project.ctl("job", "history", f"chain/{job}", "-o", "json"))["job"]["runs"])
+
+    project = Project(c, tmp_path / "chain")
+    write("1", "true")
+    project.ctl("deploy")
+
+    write("2", "busybox sleep 3; exit 1")
+    assert "job migrate failed" in project.ctl("deploy", check=False)
+    for service in ("web", "worker"):
+        assert ["VERSION=1" in container["Config"]["Env"] for container in c.containers(f"chain/{service}")] == [True]
+
+    write("2", "busybox sleep 1")
+    project.ctl("deploy")
+    assert (runs("migrate"), runs("seed")) == (3, 1)
+
+    project.ctl("volume", "reset", "chain/data", "--yes")
+    project.ctl("deploy")
+    assert (runs("migrate"), runs("seed")) == (4, 2)
+
+
+@pytest.mark.long
 def test_dependents_do_not_start_after_a_failed_rerun(c, tmp_path):
     init = box("[ ! -e /state/ran ] && echo >/state/ran", volumes=["data:/data", "state:/state"]) | {"x-orca": {}}
     web = box(volumes=["data:/data"], depends_on={"init": {"condition": "service_completed_successfully"}})

@@ -468,6 +468,59 @@ static void an_additional_volume_of_the_database_does_not_block_a_restart(void *
     fail_msg("%s", why);
 }
 
+#define AFTER_SEED "depends_on = [\"seed\"]"
+
+/* app depends on seed, which depends on migrate. A second deploy changes migrate and app. */
+static void change_both_ends_of_a_chain(struct rig *r) {
+  deploy(r, "job", "migrate", 1, 1, "");
+  deploy(r, "job", "seed", 1, 1, "depends_on = [\"migrate\"]");
+  deploy(r, "service", "app", 1, 1, AFTER_SEED);
+  report(r, "migrate", ended(0, false));
+  report(r, "seed", ended(0, false));
+  serve(r, "app");
+
+  r->now += JOB_LAST_LINES_MS;
+  rig_run(r);
+  rig_delete(r, "/instance-status/shop/migrate/0000000001");
+  deploy(r, "job", "migrate", 2, 2, "");
+  deploy(r, "service", "app", 2, 1, AFTER_SEED);
+  assert_int_equal(placed(r, "app"), 1);
+}
+
+static void a_service_waits_for_a_changed_job_behind_an_unchanged_one(void **state) {
+  struct rig *r = *state;
+  change_both_ends_of_a_chain(r);
+  report(r, "migrate", ended(0, false));
+  assert_int_equal(placed(r, "app"), 2);
+}
+
+static void a_failed_job_behind_an_unchanged_one_fails_the_rollout(void **state) {
+  struct rig *r = *state;
+  change_both_ends_of_a_chain(r);
+  report(r, "migrate", ended(1, false));
+  assert_int_equal(placed(r, "app"), 1);
+  assert_string_equal(rig_service(r, "app")->rollout->reason, "job migrate failed: exit code 1");
+}
+
+static void a_compose_service_waits_for_the_job_of_a_service_that_it_starts_after(void **state) {
+  struct rig *r = *state;
+  const char *worker_keys = COMPOSE "starts_after = [\"app\"]";
+  initialize(r, COMPOSE, "");
+  deploy(r, "service", "worker", 1, 1, worker_keys);
+  serve(r, "worker");
+
+  deploy(r, "job", "init", 2, 2, COMPOSE);
+  deploy(r, "service", "worker", 2, 1, worker_keys);
+  assert_int_equal(placed(r, "worker"), 1);
+
+  report(r, "init", ended(1, false));
+  assert_int_equal(placed(r, "worker"), 1);
+  assert_string_equal(rig_service(r, "worker")->rollout->reason, "job init failed: exit code 1");
+
+  deploy(r, "service", "worker", 1, 2, worker_keys); /* a restart of the old revision does not wait */
+  assert_int_equal(placed(r, "worker"), 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
 
 int main(void) {
@@ -491,6 +544,9 @@ int main(void) {
       TEST(a_failed_rerun_after_a_reset_holds_dependents_until_a_success),
       TEST(a_reverted_reset_of_the_database_releases_dependents),
       TEST(a_failed_job_on_prepared_data_does_not_block_a_restart),
+      TEST(a_compose_service_waits_for_the_job_of_a_service_that_it_starts_after),
+      TEST(a_service_waits_for_a_changed_job_behind_an_unchanged_one),
+      TEST(a_failed_job_behind_an_unchanged_one_fails_the_rollout),
       TEST(an_additional_volume_of_the_database_does_not_block_a_restart),
       TEST(an_exited_compose_server_without_a_port_is_not_ready),
   };
