@@ -414,6 +414,16 @@ static int check_host_path(const struct rollback_plan *plan, const Model__Volume
   return 0;
 }
 
+static void note_replaced_volumes(struct rollback_plan *plan) {
+  const Model__Checkpoint *checkpoint = plan->checkpoint;
+
+  for (size_t i = 0; i < checkpoint->n_volumes; i++) {
+    const Model__VolumeRecord *volume = volume_get(plan->all.cache, checkpoint->project, checkpoint->volumes[i], "", NULL);
+    if (volume && volume->replaced_ms > checkpoint->created_ms)
+      add_note(plan, xasprintf("volume %s was reset, reverted or restored after the checkpoint, which the rollback undoes too", volume->name));
+  }
+}
+
 int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer, const struct keyring *ring, const struct api_principal *who,
                         struct err *err) {
   struct caller caller = {writer->cache, who};
@@ -428,6 +438,8 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
   for (const Model__VolumeRecord *record; (record = api_next(&volumes));)
     if (check_host_path(plan, record, &caller, err) < 0)
       return -1;
+
+  note_replaced_volumes(plan);
 
   for (const struct rollback_item *item = plan->items; item < plan->items + plan->count; item++) {
     struct err cause;

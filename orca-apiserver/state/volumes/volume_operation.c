@@ -149,16 +149,21 @@ static bool is_reset(const Model__VolumeRecord *record) {
   return op->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH && volume_copy(record, op->copy)->role == MODEL__COPY_ROLE__COPY_NEW;
 }
 
-/* Returns `reset_ms` after the switch. A move or failover keeps the content, and so does a rollback to a snapshot from after the reset. */
-static int64_t next_reset_ms(const Model__VolumeRecord *record, int64_t now_ms) {
+/* Updates `reset_ms` and `replaced_ms` before the switch. A move or failover keeps the content. */
+static void record_replacement(Model__VolumeRecord *record, int64_t now_ms) {
   const Model__VolumeOperation *op = record->operation;
-  if (is_reset(record))
-    return now_ms;
   if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE || is_failover(record))
-    return record->reset_ms;
+    return;
 
-  const Model__VolumeCopy *snapshot = op->work == MODEL__VOLUME_WORK__VOLUME_WORK_ROLLBACK ? volume_copy(record, op->source) : NULL;
-  return snapshot && snapshot->moment_ms >= record->reset_ms ? record->reset_ms : 0;
+  if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_ROLLBACK) {
+    const Model__VolumeCopy *snapshot = volume_copy(record, op->source);
+    if (!snapshot || snapshot->moment_ms < record->reset_ms)
+      PB_SET(record, reset_ms, 0);
+    return;
+  }
+
+  PB_SET(record, reset_ms, is_reset(record) ? now_ms : 0);
+  PB_SET(record, replaced_ms, now_ms);
 }
 
 static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeRecord *before) {
@@ -231,7 +236,7 @@ static void switch_copies(struct volume_edit *edit, const struct volume_group *g
     Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
     const Model__VolumeOperation *op = record->operation;
     uint32_t next = op->into ? op->into : op->copy;
-    PB_SET(record, reset_ms, next_reset_ms(record, edit->now_ms));
+    record_replacement(record, edit->now_ms);
     rollback_members_mark_copy(record, next);
     update_placeholder(record, next);
     replace_current(edit, record, next);

@@ -143,6 +143,23 @@ def test_retries_of_a_failed_deploy_keep_the_undamaged_checkpoint(cluster):
 
 
 @pytest.mark.long
+def test_the_default_checkpoint_is_from_after_a_revert(cluster):
+    shop = Shop(cluster, "sqlite")
+    shop.deploy(1)
+    cluster.ctl("stop", "shop/web")
+    cluster.ctl("volume", "reset", "shop/uploads", "--yes")
+    assert shop.deploy(2, crashes=True).returncode == 1
+
+    cluster.ctl("volume", "revert", "shop/uploads", "--yes")
+    assert "reverted or restored after the checkpoint" in shop.roll_back("--dry-run")
+
+    shop.deploy(2)
+    assert [checkpoint["kind"] for checkpoint in shop.checkpoints()] == ["deploy", "deploy"]
+    shop.roll_back()
+    assert shop.run(STATE) == OLD
+
+
+@pytest.mark.long
 def test_the_migration_runs_again_in_the_next_deploy(cluster):
     shop = Shop(cluster, "sqlite", "compose")
     shop.deploy(1)
