@@ -131,7 +131,7 @@ static void choose_revision(const struct rollback_plan *plan, struct rollback_it
 
 struct rollback_plan rollback_plan_new(const struct api_cache *cache, const struct keyring *ring, const Model__Checkpoint *checkpoint,
                                        const Model__DataRollbackWork *work) {
-  struct rollback_plan plan = {.checkpoint = checkpoint, .all = workloads_of_project(cache, checkpoint->project)};
+  struct rollback_plan plan = {.checkpoint = checkpoint, .all = workloads_of_project(cache, checkpoint->project), .has_started = work != NULL};
   workloads_link(&plan.all, ring);
   plan.items = xcalloc(plan.all.count + 1, sizeof *plan.items);
 
@@ -248,18 +248,26 @@ static int check_deleted_members(struct rollback_plan *plan, struct err *err) {
 }
 
 /* An instance that cannot be stopped would use the restored data when its node returns. */
-static int check_can_stop(const struct workloads *all, const struct workload *workload, struct err *err) {
+static int check_can_stop(const struct rollback_plan *plan, const struct workload *workload, struct err *err) {
+  const struct workloads *all = &plan->all;
   char id[SERVICE_ID_MAX];
   if (database_operation_on(all->cache, service_id(id, all->project, workload->name)))
     return err_set(err, ERR_CONFLICT, "%s is in use by a database operation: wait for it, see `orcactl operations list`", id);
 
   struct api_records instances = api_records_of(all->cache, API_INSTANCES, all->project, workload->name);
-  for (const Model__Instance *instance; (instance = api_next(&instances));)
-    if (api_cache_node(all->cache, PB_STR(instance->node), NULL) && node_is_gone(all->cache, instance->node))
+  for (const Model__Instance *instance; (instance = api_next(&instances));) {
+    if (!api_cache_node(all->cache, PB_STR(instance->node), NULL))
+      continue;
+
+    if (node_is_gone(all->cache, instance->node))
       return err_set(err, ERR_CONFLICT,
                      "%s may still run on the unreachable node %s: bring the node back, or remove it with `orcactl node rm %s` (for a master, "
                      "`orcactl master rm`)",
                      id, instance->node, instance->node);
+    if (!plan->has_started && !node_can_work(all->cache, instance->node)) /* a running rollback outlasts a restart of the agent */
+      return err_set(err, ERR_CONFLICT, "%s cannot be stopped, because the agent or Docker is down on node %s: see `orcactl doctor`", id,
+                     instance->node);
+  }
   return 0;
 }
 
@@ -443,7 +451,7 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
 
   for (const struct rollback_item *item = plan->items; item < plan->items + plan->count; item++) {
     struct err cause;
-    if (check_can_stop(&plan->all, item->workload, err) < 0 || check_can_start(&plan->all, item, err) < 0)
+    if (check_can_stop(plan, item->workload, err) < 0 || check_can_start(&plan->all, item, err) < 0)
       return -1;
     if (workload_holds(item->workload, plan->checkpoint) && check_clients_elsewhere(plan, item->workload, &caller, err) < 0)
       return -1;

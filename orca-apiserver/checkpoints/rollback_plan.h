@@ -23,6 +23,7 @@ struct rollback_plan {
   struct workloads all;
   struct rollback_item *items; /* everything that is stopped, except tasks */
   size_t count;
+  bool has_started;
   bool has_database;                /* among the restored data */
   struct api_smap uncovered, notes; /* the keys are texts for people; set by rollback_plan_check() */
 };

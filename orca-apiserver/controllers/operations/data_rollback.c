@@ -179,7 +179,7 @@ static void report_unreachable_node(const struct operation_round *round, const s
     struct api_records all = api_records_of(round->cache, API_INSTANCES, plan->all.project, plan->items[i].workload->name);
 
     for (const Model__Instance *instance; (instance = api_next(&all));) {
-      if (!*PB_STR(instance->node) || !node_is_gone(round->cache, instance->node))
+      if (!*PB_STR(instance->node) || node_can_work(round->cache, instance->node))
         continue;
 
       operation_set_step(current_step(round), OPERATION(RUNNING), "waiting for the unreachable node %s to stop %s", instance->node,

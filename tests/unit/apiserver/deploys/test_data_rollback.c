@@ -51,6 +51,11 @@ static void clients_that_cannot_be_stopped_prevent_it(void **state) {
   put_node(w, "n2", false, NULL);
   put_instance(w, "shop", "worker", 2, 1, "n2", MODEL__DESIRED__DESIRED_STOP);
   expect_refusal(w, "unreachable node n2");
+
+  Model__NodeStatus status = *api_cache_node_status(&w->api.cache, "n2");
+  PB_SET(&status, machine_answers, true);
+  put(w, KEY_NODE_STATUS "n2", &status.base);
+  expect_refusal(w, "agent or Docker is down on node n2");
 }
 
 static void a_rollback_and_its_undo_name_the_unfinished_revision(void **state) {
