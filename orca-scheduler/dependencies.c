@@ -14,7 +14,7 @@
 #include "common/spec/rollout/current.h"
 #include "orca-scheduler/parent_rollout.h"
 
-#define CHAIN_MAX 64u           /* jobs that wait for one another; stored records may have a circle */
+#define CHAIN_MAX 64u           /* indirect dependencies that are examined; stored records may have a cycle */
 #define UNPROBED_START_MS 30000 /* how long a service without a probe may still be starting once it counts as ready */
 
 static const Model__Job *job_of(const struct sched_service *service) {
@@ -170,26 +170,33 @@ static bool awaits_rerun(const struct sched_service *service, const struct sched
   return dependencies_is_rolling_out(service) && outcome_of(other) == JOB_OUTCOME_OPEN;
 }
 
-/* Returns whether the service had no volume at that path at the given time. False if the revision of that time has been pruned. */
-static bool was_mounted_later(const struct sched_service *service, const char *target, int64_t ms) {
+/* Returns whether the service had neither that volume nor one at its path at the given time. False if that time's revision has been pruned. */
+static bool was_mounted_later(const struct sched_service *service, const Model__Volume *mount, int64_t ms) {
   const Model__ServiceSpec *earlier = NULL;
   for (size_t i = 0; i < service->revision_count; i++)
     if (service->revisions[i]->record->created_ms <= ms)
       earlier = service->revisions[i]->spec;
 
-  for (size_t i = 0; earlier && i < earlier->n_volumes; i++)
-    if (strcmp(PB_STR(earlier->volumes[i]->target), target) == 0)
+  for (size_t i = 0; earlier && i < earlier->n_volumes; i++) {
+    const Model__Volume *other = earlier->volumes[i];
+    if (strcmp(PB_STR(other->target), PB_STR(mount->target)) == 0 || strcmp(PB_STR(other->source), PB_STR(mount->source)) == 0)
       return false;
+  }
   return earlier != NULL;
 }
 
+struct volume_query {
+  bool (*is_new)(const Model__VolumeRecord *volume, int64_t since_ms);
+  int64_t since_ms;
+};
+
 /* An additional volume has never held the job's work, so it does not count. revision may be NULL. */
 static bool has_new_volume(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
-                           int64_t since_ms) {
+                           struct volume_query query) {
   for (size_t i = 0; revision && i < revision->spec->n_volumes; i++) {
     const Model__Volume *mount = revision->spec->volumes[i];
     const struct sched_volume *volume = sched_volumes_find(&state->volumes, service->project, mount->source);
-    if (volume && volume_is_new_since(volume->itself, since_ms) && !was_mounted_later(service, PB_STR(mount->target), since_ms))
+    if (volume && query.is_new(volume->itself, query.since_ms) && !was_mounted_later(service, mount, query.since_ms))
       return true;
   }
   return false;
@@ -197,13 +204,13 @@ static bool has_new_volume(const struct sched_state *state, const struct sched_s
 
 /* Returns whether the job, in that revision, or a service that it depends on has a new volume. */
 static bool prepares_new_volume(const struct sched_state *state, const struct sched_service *job, const struct sched_revision *revision,
-                                int64_t since_ms) {
-  if (has_new_volume(state, job, revision, since_ms))
+                                struct volume_query query) {
+  if (has_new_volume(state, job, revision, query))
     return true;
 
   for (size_t n = 0; spec_dependency(revision->spec, n); n++) {
     const struct sched_service *other = sched_state_referenced(state, job->project, spec_dependency(revision->spec, n));
-    if (other && other->record && has_new_volume(state, other, sched_service_revision(other, other->record->revision), since_ms))
+    if (other && other->record && has_new_volume(state, other, sched_service_deployed(other), query))
       return true;
   }
   return false;
@@ -221,13 +228,14 @@ static bool has_lost_its_work(const struct sched_state *state, const struct sche
 
   /* A volume that only the failed revision mounts has never held that work. */
   const struct sched_revision *succeeded = sched_service_revision(job, past->succeeded_revision);
-  if (prepares_new_volume(state, job, succeeded ? succeeded : current, past->last_success_ms))
+  if (prepares_new_volume(state, job, succeeded ? succeeded : current, (struct volume_query){volume_is_new_since, past->last_success_ms}))
     return true;
 
+  const struct volume_query emptied = {volume_is_emptied_since, past->last_success_ms};
   struct chain chain = {.list = {job}, .count = 1};
   complete_chain(&chain, state);
   for (size_t i = 1; i < chain.count; i++)
-    if (prepares_new_volume(state, chain.list[i], sched_service_deployed(chain.list[i]), past->last_success_ms))
+    if (prepares_new_volume(state, chain.list[i], sched_service_deployed(chain.list[i]), emptied))
       return true;
   return false;
 }
@@ -236,13 +244,16 @@ struct dependency {
   const struct sched_service *other; /* NULL: it does not exist */
   const char *name;
   bool by_start; /* `starts_after` */
+  bool is_indirect;
 };
 
 static bool is_met(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
                    struct dependency dependency) {
   const struct sched_service *other = dependency.other;
   bool was_complete = has_been_complete(service, revision), by_start = dependency.by_start;
-  if (!by_start && (awaits_rerun(service, revision, other) || has_lost_its_work(state, other)))
+  if (!by_start && !dependency.is_indirect && awaits_rerun(service, revision, other))
+    return false;
+  if (!by_start && has_lost_its_work(state, other))
     return false;
   if (is_simulated_job(state, other) || (was_complete && (by_start || job_of(other))) || MUTANT(START_OUT_OF_ORDER))
     return true;
@@ -260,16 +271,17 @@ static bool is_met(const struct sched_state *state, const struct sched_service *
 static bool find_unmet(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision, size_t n,
                        struct dependency *ret) {
   const char *name = spec_dependency(revision->spec, n);
-  *ret = (struct dependency){sched_state_referenced(state, service->project, name), name, n >= revision->spec->n_depends_on};
+  *ret = (struct dependency){sched_state_referenced(state, service->project, name), name, n >= revision->spec->n_depends_on, false};
   if (!is_met(state, service, revision, *ret))
     return true;
 
-  struct chain chain = {.includes_services = revision->spec->compose != NULL};
+  bool is_scheduled = revision->spec->job && *PB_STR(revision->spec->job->schedule); /* it has no old revision that could keep running */
+  struct chain chain = {.includes_services = revision->spec->compose && !is_scheduled};
   add_to_chain(&chain, service->project, ret->other, ret->by_start);
   complete_chain(&chain, state);
 
   for (size_t i = 1; i < chain.count; i++) {
-    *ret = (struct dependency){chain.list[i], chain.list[i]->name, false};
+    *ret = (struct dependency){.other = chain.list[i], .name = chain.list[i]->name, .is_indirect = true};
     if (ret->other != service && job_of(ret->other) && !is_met(state, service, revision, *ret))
       return true;
   }

@@ -8,9 +8,9 @@
 #include "common/bus/pb.h"
 #include "common/spec/node_faults.h"
 #include "common/spec/roles.h"
+#include "common/spec/rollout/checkpoint_gate.h"
 #include "common/spec/spec.h"
 #include "common/text_elide.h"
-#include "common/spec/rollout/checkpoint_gate.h"
 #include "orca-apiserver/access/site_certs.h"
 #include "orca-apiserver/gateway/node_links.h"
 #include "orca-apiserver/state/node_health.h"
@@ -99,7 +99,7 @@ void health_summary_certificates(struct health_summary *h, const struct api_cach
 void headline_job(struct health_summary *h, const Model__Job *job, const Model__JobState *state, const Model__JobRun *last,
                   const Model__Instance *instance) {
   const char *project = PB_STR(job->project), *name = PB_STR(job->name);
-  if (last && data_restore_discarded(job->restored, last->revision)) /* a data rollback has undone that run */
+  if (last && last->revision != job->revision && data_restore_discarded(job->restored, last->revision)) /* a data rollback has undone that run */
     last = NULL;
 
   h->jobs++;

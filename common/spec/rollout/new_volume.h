@@ -7,7 +7,9 @@
 
 #include "proto/model.pb-c.h"
 
-/* Returns whether the volume was created or reset after that time, or has been removed. volume may be NULL. */
+/* Returns whether the volume was reset after that time, or has been removed. volume may be NULL. */
+bool volume_is_emptied_since(const Model__VolumeRecord *volume, int64_t ms);
+/* The same, or whether it was created after that time. */
 bool volume_is_new_since(const Model__VolumeRecord *volume, int64_t ms);
 
 #endif

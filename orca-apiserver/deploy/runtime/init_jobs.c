@@ -18,10 +18,11 @@ static struct work_time find_work_time(const struct api_cache *cache, const Mode
   return (struct work_time){is_known ? state->last_success_ms : revision->created_ms, state->last_success_ms};
 }
 
-static bool has_new_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, struct work_time work) {
-  for (size_t i = 0; spec && i < spec->n_volumes; i++) {
+/* only_emptied: a volume that was created later does not count. */
+static bool has_new_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, struct work_time work, bool only_emptied) {
+  for (size_t i = 0; i < spec->n_volumes; i++) {
     const Model__VolumeRecord *volume = volume_get(cache, spec->project, spec->volumes[i]->source, "", NULL);
-    if (volume && (volume_is_new_since(volume, work.latest_ms) || volume->reset_ms > work.earliest_ms))
+    if (volume_is_emptied_since(volume, work.earliest_ms) || (!only_emptied && volume_is_new_since(volume, work.latest_ms)))
       return true;
   }
   return false;
@@ -48,23 +49,29 @@ struct volume_search {
   struct api_smap visited; /* names of jobs */
 };
 
-/* A migration prepares the volume of the database that it depends on, and so does a job that follows it. */
-static bool prepares_new_volume(struct volume_search *search, const Model__ServiceSpec *job) {
+/* A migration prepares the volume of the database that it depends on. A job that follows it, such as a seed, must not run again on intact data,
+ * so only emptied volumes count behind another job. */
+static bool prepares_new_volume(struct volume_search *search, const Model__ServiceSpec *job, bool is_indirect) {
   if (api_smap_has(&search->visited, job->name))
     return false;
 
   api_smap_slot(&search->visited, job->name);
-  if (has_new_volume(search->cache, job, search->work))
+  if (has_new_volume(search->cache, job, search->work, is_indirect))
     return true;
 
   for (size_t i = 0; spec_dependency(job, i); i++) {
-    const Model__ServiceSpec *deployed = api_deployed_spec(search->cache, job->project, spec_dependency(job, i));
-    if (!deployed)
+    const Model__ServiceSpec *other = api_deployed_spec(search->cache, job->project, spec_dependency(job, i));
+    if (!other)
       continue;
 
-    bool is_new = deployed->job ? prepares_new_volume(search, deployed)
-                                : has_new_volume(search->cache, deployed, search->work) || gets_new_volume(search->cache, search->set, deployed);
-    if (is_new)
+    if (other->job) {
+      bool is_awaited = i < job->n_depends_on && !*PB_STR(other->job->schedule);
+      if (is_awaited && prepares_new_volume(search, other, true))
+        return true;
+      continue;
+    }
+
+    if (has_new_volume(search->cache, other, search->work, is_indirect) || (!is_indirect && gets_new_volume(search->cache, search->set, other)))
       return true;
   }
   return false;
@@ -82,7 +89,7 @@ bool init_job_is_due(const struct api_cache *cache, const struct spec_set *set, 
     return true;
 
   struct volume_search search = {cache, set, find_work_time(cache, record, state), {0}};
-  bool is_due = prepares_new_volume(&search, job);
+  bool is_due = prepares_new_volume(&search, job, false);
   api_smap_clear(&search.visited, NULL);
   return is_due;
 }

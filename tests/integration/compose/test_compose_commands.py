@@ -165,8 +165,8 @@ def test_a_chain_of_jobs_holds_its_service_and_runs_again_after_a_reset(c, tmp_p
     def after(job):
         return {job: {"condition": "service_completed_successfully"}}
 
-    def write(version, script):
-        project.write(db=box(volumes=["data:/data"]), migrate=box(script, depends_on=["db"]) | {"x-orca": {}},
+    def write(version, script, volumes=()):
+        project.write(db=box(volumes=list(volumes)), migrate=box(script, depends_on=["db"]) | {"x-orca": {}},
                       seed=box("true", depends_on=after("migrate")) | {"x-orca": {}},
                       web=box(depends_on=after("seed"), environment={"VERSION": version}),
                       worker=box(depends_on=["web"], environment={"VERSION": version}))
@@ -187,9 +187,14 @@ def test_a_chain_of_jobs_holds_its_service_and_runs_again_after_a_reset(c, tmp_p
     project.ctl("deploy")
     assert (runs("migrate"), runs("seed")) == (3, 1)
 
+    write("2", "busybox sleep 1", ["data:/data"])
+    project.ctl("deploy")
+    assert "Nothing to change" in project.ctl("deploy")
+    assert (runs("migrate"), runs("seed")) == (4, 1)
+
     project.ctl("volume", "reset", "chain/data", "--yes")
     project.ctl("deploy")
-    assert (runs("migrate"), runs("seed")) == (4, 2)
+    assert (runs("migrate"), runs("seed")) == (5, 2)
 
 
 @pytest.mark.long

@@ -502,6 +502,18 @@ static void a_failed_job_behind_an_unchanged_one_fails_the_rollout(void **state)
   assert_string_equal(rig_service(r, "app")->rollout->reason, "job migrate failed: exit code 1");
 }
 
+static void a_restart_does_not_wait_for_an_indirect_job(void **state) {
+  struct rig *r = *state;
+  const char *worker_keys = COMPOSE "starts_after = [\"app\"]";
+  initialize(r, COMPOSE, "");
+  deploy(r, "service", "worker", 1, 1, worker_keys);
+  serve(r, "worker");
+
+  deploy(r, "job", "init", 2, 2, COMPOSE);
+  deploy(r, "service", "worker", 1, 2, worker_keys);
+  assert_int_equal(placed(r, "worker"), 2);
+}
+
 static void a_compose_service_waits_for_the_job_of_a_service_that_it_starts_after(void **state) {
   struct rig *r = *state;
   const char *worker_keys = COMPOSE "starts_after = [\"app\"]";
@@ -544,6 +556,7 @@ int main(void) {
       TEST(a_failed_rerun_after_a_reset_holds_dependents_until_a_success),
       TEST(a_reverted_reset_of_the_database_releases_dependents),
       TEST(a_failed_job_on_prepared_data_does_not_block_a_restart),
+      TEST(a_restart_does_not_wait_for_an_indirect_job),
       TEST(a_compose_service_waits_for_the_job_of_a_service_that_it_starts_after),
       TEST(a_service_waits_for_a_changed_job_behind_an_unchanged_one),
       TEST(a_failed_job_behind_an_unchanged_one_fails_the_rollout),
