@@ -42,8 +42,8 @@ const Model__Egress *spec_egress(const Model__ServiceSpec *spec, const Model__Cl
   return &nothing;
 }
 
-bool spec_has_egress_entries(const Model__ServiceSpec *spec) {
-  return spec->egress && (spec->egress->n_allow || spec->egress->n_deny);
+bool spec_has_egress_rules(const Model__ServiceSpec *spec, bool may_be_compose) {
+  return spec->egress && (!may_be_compose || spec->egress->n_allow || spec->egress->n_deny);
 }
 
 /* ---- in the cluster ---- */

@@ -268,7 +268,10 @@ static bool refuse_egress_bypass(struct agent_step *s, struct agent_instance *i)
                         "a sandbox with several networks needs the private network, which is down on this node: run `orcactl doctor`");
     return true;
   }
-  if (!spec_has_egress_entries(spec)) /* Docker's internal networks also let a container reach the host */
+
+  /* Docker's internal networks also let a container reach the host. A loopback cluster has only Docker's isolation, but a failed overlay must
+   * not weaken any rule. */
+  if (!spec_has_egress_rules(spec, !*s->core->overlay.error))
     return false;
 
   agent_instance_fail(s, i, "network",

@@ -202,7 +202,7 @@ static bool needed(const struct agent_core *core, const struct agent_network *ne
 const struct agent_network *agent_network_before_overlay(const struct agent_core *core, const Model__ServiceSpec *spec) {
   char in_cluster[SPEC_NETWORK_MAX], name[AGENT_NAME_MAX], before[AGENT_NAME_MAX];
   spec_network_name(spec, core->cluster, in_cluster);
-  if (!*in_cluster || spec_has_egress_entries(spec)) /* egress rules would not cover the second interface */
+  if (!*in_cluster || spec_has_egress_rules(spec, true)) /* egress rules would not cover the second interface */
     return NULL;
   name_before_overlay(core, in_cluster, before);
   agent_network_name(core, spec, name);

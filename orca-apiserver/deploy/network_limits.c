@@ -44,8 +44,7 @@ void api_network_check_egress(const struct api_cache *cache, const struct spec_s
     struct spec_networks networks;
     spec_networks(spec, cluster, &networks);
 
-    bool has_rules = spec->compose ? spec_has_egress_entries(spec) : spec->egress != NULL;
-    if (!has_rules || networks.count < 2)
+    if (!spec_has_egress_rules(spec, spec->compose != NULL) || networks.count < 2)
       continue;
 
     char path[64];

@@ -273,6 +273,10 @@ static void test_egress_rules_on_several_networks_need_the_overlay(void **state)
   assign("open", TWO_NETWORKS);
   assign("compose", TWO_NETWORKS "egress.allow = []\n"); /* internal networks, as released versions store them */
   assert_int_equal(rig.starts, 3);
+
+  snprintf(rig.core.overlay.error, sizeof rig.core.overlay.error, "it has failed");
+  assign("closed", TWO_NETWORKS "egress.allow = []\n");
+  expect_refused("closed/api.1");
   rig_finish();
 }
 
