@@ -13,7 +13,7 @@
 #include "common/string_match.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/access/rule_secrets.h"
-#include "orca-apiserver/checkpoints/checkpoint_warnings.h"
+#include "orca-apiserver/deploy/checks/checkpoint_warnings.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/deploy/commands/deploy_commands.h"
 #include "orca-apiserver/deploy/network_limits.h"

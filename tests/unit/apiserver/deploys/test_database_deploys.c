@@ -2,7 +2,7 @@
 #include "common/json.h"
 #include "common/alloc.h"
 #include "common/cleanup.h"
-#include "orca-apiserver/checkpoints/checkpoint_warnings.h"
+#include "orca-apiserver/deploy/checks/checkpoint_warnings.h"
 #include "orca-apiserver/deploy/deploy_secrets.h"
 #include "orca-apiserver/state/dependencies/service_startup.h"
 #include "orca-apiserver/views/status_view.h"

@@ -1,4 +1,4 @@
-#include "orca-apiserver/checkpoints/checkpoint_warnings.h"
+#include "orca-apiserver/deploy/checks/checkpoint_warnings.h"
 
 #include "common/alloc.h"
 #include "common/cleanup.h"

@@ -1,6 +1,6 @@
 /* Warns before a deploy of databases that its checkpoints would omit. Threads: pure functions. */
-#ifndef ORCA_APISERVER_CHECKPOINTS_CHECKPOINT_WARNINGS_H
-#define ORCA_APISERVER_CHECKPOINTS_CHECKPOINT_WARNINGS_H
+#ifndef ORCA_APISERVER_DEPLOY_CHECKS_CHECKPOINT_WARNINGS_H
+#define ORCA_APISERVER_DEPLOY_CHECKS_CHECKPOINT_WARNINGS_H
 
 #include "common/spec/spec.h"
 
