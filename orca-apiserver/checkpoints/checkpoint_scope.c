@@ -322,11 +322,11 @@ static const Model__Checkpoint *previous_checkpoint(const struct api_cache *cach
   return previous;
 }
 
-/* A user who has restored or reverted the data has already dealt with the failed deploy. */
-static bool has_replaced_volume(const struct api_cache *cache, const Model__Checkpoint *checkpoint) {
+/* A user who has restored or reverted data has dealt with the failed deploy. A reset, for example of a cache, does not show that. */
+static bool has_recovered_volume(const struct api_cache *cache, const Model__Checkpoint *checkpoint) {
   for (size_t i = 0; i < checkpoint->n_volumes; i++) {
     const Model__VolumeRecord *volume = volume_get(cache, checkpoint->project, checkpoint->volumes[i], "", NULL);
-    if (volume && volume->replaced_ms > checkpoint->created_ms)
+    if (volume && volume->replaced_ms > checkpoint->created_ms && !volume->reset_ms)
       return true;
   }
   return false;
@@ -334,7 +334,7 @@ static bool has_replaced_volume(const struct api_cache *cache, const Model__Chec
 
 void checkpoint_link_failed_deploy(const struct workloads *all, Model__Checkpoint *checkpoint) {
   const Model__Checkpoint *previous = previous_checkpoint(all->cache, checkpoint), *first = previous;
-  if (!previous || has_replaced_volume(all->cache, previous))
+  if (!previous || has_recovered_volume(all->cache, previous))
     return;
 
   if (checkpoint_kind(previous) == CHECKPOINT_UNDO)

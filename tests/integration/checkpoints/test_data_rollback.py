@@ -143,6 +143,19 @@ def test_retries_of_a_failed_deploy_keep_the_undamaged_checkpoint(cluster):
 
 
 @pytest.mark.long
+def test_a_reset_after_a_failed_deploy_keeps_the_undamaged_checkpoint(cluster):
+    shop = Shop(cluster, "sqlite")
+    shop.deploy(1)
+    assert shop.deploy(2, crashes=True).returncode == 1
+
+    cluster.ctl("volume", "reset", "shop/uploads", "--yes")
+    assert shop.deploy(2, crashes=True).returncode == 1
+    assert [checkpoint["kind"] for checkpoint in shop.checkpoints()] == ["retry", "deploy"]
+    shop.roll_back()
+    assert shop.run(STATE) == OLD
+
+
+@pytest.mark.long
 def test_the_default_checkpoint_is_from_after_a_revert(cluster):
     shop = Shop(cluster, "sqlite")
     shop.deploy(1)
