@@ -161,7 +161,7 @@ bool sched_instance_is_held(const struct sched_instance *instance); /* it waits 
 const struct sched_revision *sched_service_deployed(const struct sched_service *service);
 /* Returns whether the instance, which must have a record, is meant to keep running. */
 bool sched_instance_is_server(const struct sched_state *state, const struct sched_instance *instance);
-/* Whether it has done its work. A server never has, unless its record says so. */
+/* Returns whether the instance has completed. A server's exit counts only if its record is already marked as completed. */
 bool sched_instance_has_completed(const struct sched_state *state, const struct sched_instance *instance);
 
 #endif

@@ -36,8 +36,8 @@ Model__Network *spec_network_record(const Model__ServiceSpec *spec, const Model_
 
 /* What its containers may reach beside their networks: nothing if none of those has a way out, else [service.egress]. NULL: everything. */
 const Model__Egress *spec_egress(const Model__ServiceSpec *spec, const Model__ClusterSpec *cluster);
-/* A Compose service on internal networks is stored with an empty [service.egress], which then does not count. Earlier releases stored it
- * without `compose`. */
+/* Returns whether the spec has egress rules. With may_be_compose, an empty [service.egress] does not count, because Compose services on internal
+ * networks are stored with one. Their specs from earlier releases lack `compose`. */
 bool spec_has_egress_rules(const Model__ServiceSpec *spec, bool may_be_compose);
 
 /* The n-th network of a record: itself, unless it is a set. NULL: there are no more. */
