@@ -271,11 +271,12 @@ static bool refuse_egress_bypass(struct agent_step *s, struct agent_instance *i)
 
   /* Docker's internal networks also let a container reach the host. A loopback cluster has only Docker's isolation, but a failed overlay must
    * not weaken any rule. */
-  if (!spec_has_egress_rules(spec, !*s->core->overlay.error))
+  bool is_restricted = *s->core->overlay.error ? spec_egress(spec, s->core->cluster) != NULL : spec_has_egress_rules(spec, true);
+  if (!is_restricted)
     return false;
 
   agent_instance_fail(s, i, "network",
-                      "a service with egress rules and several networks needs the private network, which this node does not have: "
+                      "a service on several networks needs the private network if it has egress rules or only internal networks: "
                       "use one network, or run `orcactl doctor`");
   return true;
 }

@@ -280,6 +280,24 @@ static void test_egress_rules_on_several_networks_need_the_overlay(void **state)
   rig_finish();
 }
 
+static void test_several_internal_networks_are_refused_after_the_overlay_has_failed(void **state) {
+  (void)state;
+  const char *text = "[[network]]\nname = 'front'\nprojects = ['shop']\ninternal = true\n"
+                     "[[network]]\nname = 'back'\nprojects = ['shop']\ninternal = true\n";
+  Model__ClusterSpec *cluster;
+  struct spec_faults faults = {0};
+  assert_int_equal(spec_parse_cluster("f", text, strlen(text), &cluster, &faults), 0);
+
+  begin_without_overlay();
+  pb_free(rig.core.cluster);
+  rig.core.cluster = cluster;
+  snprintf(rig.core.overlay.error, sizeof rig.core.overlay.error, "it has failed");
+
+  assign("shop", TWO_NETWORKS);
+  expect_refused("shop/api.1");
+  rig_finish();
+}
+
 static void test_an_existing_container_does_not_restart_around_its_egress_rules(void **state) {
   (void)state;
   begin_without_overlay();
@@ -324,6 +342,7 @@ int main(void) {
       cmocka_unit_test(test_subnets_of_networks),
       cmocka_unit_test(test_a_sandbox_on_several_networks_needs_the_overlay),
       cmocka_unit_test(test_egress_rules_on_several_networks_need_the_overlay),
+      cmocka_unit_test(test_several_internal_networks_are_refused_after_the_overlay_has_failed),
       cmocka_unit_test(test_an_existing_container_does_not_restart_around_its_egress_rules),
       cmocka_unit_test(test_a_container_with_egress_rules_joins_no_earlier_network),
   };
