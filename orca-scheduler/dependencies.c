@@ -170,33 +170,34 @@ static bool awaits_rerun(const struct sched_service *service, const struct sched
   return dependencies_is_rolling_out(service) && outcome_of(other) == JOB_OUTCOME_OPEN;
 }
 
-/* Returns whether the service had neither that volume nor one at its path at the given time. False if that time's revision has been pruned. */
-static bool was_mounted_later(const struct sched_service *service, const Model__Volume *mount, int64_t ms) {
-  const Model__ServiceSpec *earlier = NULL;
+/* NULL: that time's revision has been pruned. */
+static const Model__ServiceSpec *spec_at(const struct sched_service *service, int64_t ms) {
+  const Model__ServiceSpec *spec = NULL;
   for (size_t i = 0; i < service->revision_count; i++)
     if (service->revisions[i]->record->created_ms <= ms)
-      earlier = service->revisions[i]->spec;
-
-  for (size_t i = 0; earlier && i < earlier->n_volumes; i++) {
-    const Model__Volume *other = earlier->volumes[i];
-    if (strcmp(PB_STR(other->target), PB_STR(mount->target)) == 0 || strcmp(PB_STR(other->source), PB_STR(mount->source)) == 0)
-      return false;
-  }
-  return earlier != NULL;
+      spec = service->revisions[i]->spec;
+  return spec;
 }
 
 struct volume_query {
-  bool (*is_new)(const Model__VolumeRecord *volume, int64_t since_ms);
+  bool (*is_new)(const Model__VolumeRecord *volume, int64_t since_ms); /* decides if the mounts of that time are unknown */
   int64_t since_ms;
 };
 
-/* An additional volume has never held the job's work, so it does not count. revision may be NULL. */
+/* revision may be NULL. */
 static bool has_new_volume(const struct sched_state *state, const struct sched_service *service, const struct sched_revision *revision,
                            struct volume_query query) {
+  const Model__ServiceSpec *earlier = spec_at(service, query.since_ms);
+
   for (size_t i = 0; revision && i < revision->spec->n_volumes; i++) {
     const Model__Volume *mount = revision->spec->volumes[i];
     const struct sched_volume *volume = sched_volumes_find(&state->volumes, service->project, mount->source);
-    if (volume && query.is_new(volume->itself, query.since_ms) && !was_mounted_later(service, mount, query.since_ms))
+    if (!volume)
+      continue;
+
+    if (!earlier && query.is_new(volume->itself, query.since_ms))
+      return true;
+    if (earlier && volume_is_new_since(volume->itself, query.since_ms) && volume_was_mounted(earlier, mount))
       return true;
   }
   return false;

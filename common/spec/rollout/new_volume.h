@@ -11,5 +11,8 @@
 bool volume_is_emptied_since(const Model__VolumeRecord *volume, int64_t ms);
 /* The same, or whether it was created after that time. */
 bool volume_is_new_since(const Model__VolumeRecord *volume, int64_t ms);
+/* Returns whether an earlier spec has the mount's volume, or one at its path. If not, the volume is an additional one that has never held that work.
+ */
+bool volume_was_mounted(const Model__ServiceSpec *earlier, const Model__Volume *mount);
 
 #endif

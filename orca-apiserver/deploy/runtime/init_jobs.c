@@ -18,26 +18,42 @@ static struct work_time find_work_time(const struct api_cache *cache, const Mode
   return (struct work_time){is_known ? state->last_success_ms : revision->created_ms, state->last_success_ms};
 }
 
-/* only_emptied: a volume that was created later does not count. */
-static bool has_new_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, struct work_time work, bool only_emptied) {
+/* NULL: that time's revision has been pruned. */
+static const Model__ServiceSpec *spec_at(const struct api_cache *cache, const Model__ServiceSpec *current, int64_t ms) {
+  const Model__ServiceSpec *spec = NULL;
+  struct api_records all = api_records_of(cache, API_REVISIONS, current->project, current->name);
+  for (const Model__Revision *revision; (revision = api_next(&all));)
+    if (revision->created_ms <= ms)
+      spec = revision->spec;
+  return spec;
+}
+
+/* only_replaced: an additional volume does not count. */
+static bool has_new_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, struct work_time work, bool only_replaced) {
+  const Model__ServiceSpec *earlier = spec_at(cache, spec, work.latest_ms);
+
   for (size_t i = 0; i < spec->n_volumes; i++) {
     const Model__VolumeRecord *volume = volume_get(cache, spec->project, spec->volumes[i]->source, "", NULL);
-    if (volume_is_emptied_since(volume, work.earliest_ms) || (!only_emptied && volume_is_new_since(volume, work.latest_ms)))
+    bool counts = !only_replaced || (earlier && volume_was_mounted(earlier, spec->volumes[i]));
+    if (volume_is_emptied_since(volume, work.earliest_ms) || (counts && volume_is_new_since(volume, work.latest_ms)))
       return true;
   }
   return false;
 }
 
 /* Returns whether the deploy creates a volume for the service. */
-static bool gets_new_volume(const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *deployed) {
-  for (size_t i = 0; deployed && i < set->service_count; i++) {
+static bool gets_new_volume(const struct api_cache *cache, const struct spec_set *set, const Model__ServiceSpec *deployed, bool only_replaced) {
+  for (size_t i = 0; i < set->service_count; i++) {
     const Model__ServiceSpec *sent = set->services[i];
     if (strcmp(sent->project, deployed->project) != 0 || strcmp(sent->name, deployed->name) != 0)
       continue;
 
-    for (size_t k = 0; k < sent->n_volumes; k++)
-      if (!api_spec_volume(deployed, sent->volumes[k]->source) && !volume_get(cache, sent->project, sent->volumes[k]->source, "", NULL))
+    for (size_t k = 0; k < sent->n_volumes; k++) {
+      const Model__Volume *mount = sent->volumes[k];
+      bool is_new = !api_spec_volume(deployed, mount->source) && !volume_get(cache, sent->project, mount->source, "", NULL);
+      if (is_new && (!only_replaced || volume_was_mounted(deployed, mount)))
         return true;
+    }
   }
   return false;
 }
@@ -50,7 +66,7 @@ struct volume_search {
 };
 
 /* A migration prepares the volume of the database that it depends on. A job that follows it, such as a seed, must not run again on intact data,
- * so only emptied volumes count behind another job. */
+ * so an additional volume does not count behind another job. */
 static bool prepares_new_volume(struct volume_search *search, const Model__ServiceSpec *job, bool is_indirect) {
   if (api_smap_has(&search->visited, job->name))
     return false;
@@ -71,7 +87,7 @@ static bool prepares_new_volume(struct volume_search *search, const Model__Servi
       continue;
     }
 
-    if (has_new_volume(search->cache, other, search->work, is_indirect) || (!is_indirect && gets_new_volume(search->cache, search->set, other)))
+    if (has_new_volume(search->cache, other, search->work, is_indirect) || gets_new_volume(search->cache, search->set, other, is_indirect))
       return true;
   }
   return false;

@@ -47,7 +47,7 @@ class Project:
         self.write(**services)
 
     def write(self, **services):
-        (self.directory / "compose.yaml").write_text(json.dumps({"services": services, "volumes": {"data": {}}}))
+        (self.directory / "compose.yaml").write_text(json.dumps({"services": services, "volumes": {"data": {}, "other": {}}}))
 
     def ctl(self, *args, below=".", check=True):
         done = self.cluster.ctl(*args, cwd=self.directory / below, check=check)
@@ -195,6 +195,11 @@ def test_a_chain_of_jobs_holds_its_service_and_runs_again_after_a_reset(c, tmp_p
     project.ctl("volume", "reset", "chain/data", "--yes")
     project.ctl("deploy")
     assert (runs("migrate"), runs("seed")) == (5, 2)
+
+    write("2", "busybox sleep 1", ["other:/data"])
+    project.ctl("deploy", "--yes")
+    assert "Nothing to change" in project.ctl("deploy")
+    assert (runs("migrate"), runs("seed")) == (6, 3)
 
 
 @pytest.mark.long
