@@ -4,7 +4,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/spec/rollout/checkpoint_gate.h"
-#include "orca-apiserver/checkpoints/stopped_owner.h"
+#include "orca-apiserver/checkpoints/default_checkpoint.h"
 #include "orca-apiserver/state/checkpoints/checkpoint_records.h"
 #include "orca-apiserver/state/deploy_records.h"
 
@@ -36,7 +36,8 @@ static const char *first_owner(const Model__Checkpoint *checkpoint) {
 }
 
 static void note_default(const struct api_cache *cache, Model__DeployedService *entry, const Model__Checkpoint *checkpoint) {
-  bool has_default = checkpoint_get(cache, checkpoint->project, checkpoint->follows) && !checkpoint_stopped_owner(cache, checkpoint, entry->name);
+  AUTO_FREE char *problem = checkpoint_default_problem(cache, checkpoint, entry->name);
+  bool has_default = checkpoint_get(cache, checkpoint->project, checkpoint->follows) && !problem;
   AUTO_FREE char *choice = has_default ? xasprintf("defaults to the older checkpoint %s", checkpoint->follows) : xstrdup("has no default checkpoint");
   deploy_add_note(entry,
                   "an earlier deploy did not complete and may have changed that data, so `orcactl rollback --with-data` %s: "
@@ -89,7 +90,8 @@ void checkpoint_notes_add(const struct api_cache *cache, Model__Deploy *deploy) 
       continue;
 
     const Model__CheckpointMember *member = checkpoint_member(cache, checkpoint, entry->name);
-    AUTO_FREE char *option = checkpoint_stopped_owner(cache, checkpoint, entry->name) ? xasprintf(" --checkpoint %s", checkpoint->id) : NULL;
+    AUTO_FREE char *problem = checkpoint_default_problem(cache, checkpoint, entry->name);
+    AUTO_FREE char *option = problem ? xasprintf(" --checkpoint %s", checkpoint->id) : NULL;
     deploy_add_note(entry, "data is not rolled back automatically: to restore it, run `orcactl rollback %s/%s --with-data%s`", entry->project,
                     member->owner ? entry->name : first_owner(checkpoint), PB_STR(option));
     api_smap_slot(&hinted, checkpoint->id);

@@ -13,6 +13,7 @@
 #include "common/string_match.h"
 #include "orca-apiserver/checkpoints/checkpoint_secrets.h"
 #include "orca-apiserver/checkpoints/deleted_services.h"
+#include "orca-apiserver/checkpoints/replaced_volumes.h"
 #include "orca-apiserver/state/build_records.h"
 #include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/operations/database_work.h"
@@ -322,19 +323,16 @@ static const Model__Checkpoint *previous_checkpoint(const struct api_cache *cach
   return previous;
 }
 
-/* A user who has restored or reverted data has dealt with the failed deploy. A reset, for example of a cache, does not show that. */
-static bool has_recovered_volume(const struct api_cache *cache, const Model__Checkpoint *checkpoint) {
-  for (size_t i = 0; i < checkpoint->n_volumes; i++) {
-    const Model__VolumeRecord *volume = volume_get(cache, checkpoint->project, checkpoint->volumes[i], "", NULL);
-    if (volume && volume->replaced_ms > checkpoint->created_ms && !volume->reset_ms)
-      return true;
-  }
-  return false;
+/* A user who has restored or reverted all data has dealt with the failed deploy. A reset, for example of a cache, does not show that. */
+static bool has_recovered_data(const struct api_cache *cache, const Model__Checkpoint *checkpoint) {
+  struct replaced_volumes replaced;
+  checkpoint_replaced_volumes(cache, checkpoint, &replaced);
+  return replaced.are_all_recovered;
 }
 
 void checkpoint_link_failed_deploy(const struct workloads *all, Model__Checkpoint *checkpoint) {
   const Model__Checkpoint *previous = previous_checkpoint(all->cache, checkpoint), *first = previous;
-  if (!previous || has_recovered_volume(all->cache, previous))
+  if (!previous || has_recovered_data(all->cache, previous))
     return;
 
   if (checkpoint_kind(previous) == CHECKPOINT_UNDO)

@@ -13,9 +13,10 @@
 #include "orca-apiserver/checkpoints/access_rules.h"
 #include "orca-apiserver/checkpoints/checkpoint_scope.h"
 #include "orca-apiserver/checkpoints/checkpoint_secrets.h"
+#include "orca-apiserver/checkpoints/default_checkpoint.h"
+#include "orca-apiserver/checkpoints/replaced_volumes.h"
 #include "orca-apiserver/checkpoints/rollback_archive.h"
 #include "orca-apiserver/checkpoints/rollback_dependencies.h"
-#include "orca-apiserver/checkpoints/stopped_owner.h"
 #include "orca-apiserver/checkpoints/unfinished_revisions.h"
 #include "orca-apiserver/deploy/rollback_checks.h"
 #include "orca-apiserver/state/operations/database_work.h"
@@ -36,12 +37,12 @@ const Model__Checkpoint *rollback_choose_checkpoint(const struct api_cache *cach
     return NULL;
   }
 
-  const char *stopped = id ? NULL : checkpoint_stopped_owner(cache, latest, name);
-  if (stopped) {
+  AUTO_FREE char *problem = id ? NULL : checkpoint_default_problem(cache, latest, name);
+  if (problem) {
     err_set(err, ERR_CONFLICT,
-            "%s/%s has no default checkpoint, because %s stayed stopped with a new revision during later deploys: add --checkpoint %s for the data "
-            "from before the last deploy, or --checkpoint %s for the older data from before that revision",
-            project, name, stopped, latest->id, latest->follows);
+            "%s/%s has no default checkpoint, because %s: add --checkpoint %s for the data from before the last deploy, or --checkpoint %s for "
+            "the older data from before that",
+            project, name, problem, latest->id, latest->follows);
     return NULL;
   }
 
@@ -247,28 +248,58 @@ static int check_deleted_members(struct rollback_plan *plan, struct err *err) {
   return 0;
 }
 
+bool rollback_plan_stops_task(const struct rollback_plan *plan, const struct workload *workload) {
+  return workload_is_task(workload) && (plan->has_database || workload_is_client(workload, plan->checkpoint));
+}
+
+/* The dependencies of a deleted service are unknown. */
+static bool must_stop(const struct rollback_plan *plan, const Model__Instance *instance) {
+  const struct workload *workload = workloads_find(&plan->all, PB_STR(instance->service));
+  if (!workload || rollback_plan_stops_task(plan, workload))
+    return true;
+
+  for (size_t i = 0; i < plan->count; i++)
+    if (plan->items[i].workload == workload)
+      return true;
+  return false;
+}
+
+const Model__Instance *rollback_plan_unstoppable(const struct rollback_plan *plan) {
+  const struct api_cache *cache = plan->all.cache;
+  const Model__Instance *found = NULL;
+
+  struct api_records instances = api_records_of_project(cache, API_INSTANCES, plan->all.project);
+  for (const Model__Instance *instance; (instance = api_next(&instances));) {
+    if (!api_cache_node(cache, PB_STR(instance->node), NULL) || node_can_work(cache, instance->node) || !must_stop(plan, instance))
+      continue;
+    if (node_is_gone(cache, instance->node))
+      return instance;
+    found = instance;
+  }
+  return found;
+}
+
 /* An instance that cannot be stopped would use the restored data when its node returns. */
-static int check_can_stop(const struct rollback_plan *plan, const struct workload *workload, struct err *err) {
+static int check_can_stop(const struct rollback_plan *plan, struct err *err) {
   const struct workloads *all = &plan->all;
   char id[SERVICE_ID_MAX];
-  if (database_operation_on(all->cache, service_id(id, all->project, workload->name)))
-    return err_set(err, ERR_CONFLICT, "%s is in use by a database operation: wait for it, see `orcactl operations list`", id);
+  for (const struct rollback_item *item = plan->items; item < plan->items + plan->count; item++)
+    if (database_operation_on(all->cache, service_id(id, all->project, item->workload->name)))
+      return err_set(err, ERR_CONFLICT, "%s is in use by a database operation: wait for it, see `orcactl operations list`", id);
 
-  struct api_records instances = api_records_of(all->cache, API_INSTANCES, all->project, workload->name);
-  for (const Model__Instance *instance; (instance = api_next(&instances));) {
-    if (!api_cache_node(all->cache, PB_STR(instance->node), NULL))
-      continue;
+  const Model__Instance *instance = rollback_plan_unstoppable(plan);
+  if (!instance)
+    return 0;
 
-    if (node_is_gone(all->cache, instance->node))
-      return err_set(err, ERR_CONFLICT,
-                     "%s may still run on the unreachable node %s: bring the node back, or remove it with `orcactl node rm %s` (for a master, "
-                     "`orcactl master rm`)",
-                     id, instance->node, instance->node);
-    if (!plan->has_started && !node_can_work(all->cache, instance->node)) /* a running rollback outlasts a restart of the agent */
-      return err_set(err, ERR_CONFLICT, "%s cannot be stopped, because the agent or Docker is down on node %s: see `orcactl doctor`", id,
-                     instance->node);
-  }
-  return 0;
+  service_id(id, all->project, instance->service);
+  if (node_is_gone(all->cache, instance->node))
+    return err_set(err, ERR_CONFLICT,
+                   "%s may still run on the unreachable node %s: bring the node back, or remove it with `orcactl node rm %s` (for a master, "
+                   "`orcactl master rm`)",
+                   id, instance->node, instance->node);
+  if (plan->has_started) /* a running rollback outlasts a restart of the agent */
+    return 0;
+  return err_set(err, ERR_CONFLICT, "%s cannot be stopped, because the agent or Docker is down on node %s: see `orcactl doctor`", id, instance->node);
 }
 
 static bool is_drained(const struct api_cache *cache, const char *name) {
@@ -423,13 +454,12 @@ static int check_host_path(const struct rollback_plan *plan, const Model__Volume
 }
 
 static void note_replaced_volumes(struct rollback_plan *plan) {
-  const Model__Checkpoint *checkpoint = plan->checkpoint;
+  struct replaced_volumes replaced;
+  checkpoint_replaced_volumes(plan->all.cache, plan->checkpoint, &replaced);
 
-  for (size_t i = 0; i < checkpoint->n_volumes; i++) {
-    const Model__VolumeRecord *volume = volume_get(plan->all.cache, checkpoint->project, checkpoint->volumes[i], "", NULL);
-    if (volume && volume->replaced_ms > checkpoint->created_ms)
-      add_note(plan, xasprintf("volume %s was reset, reverted or restored after the checkpoint, which the rollback undoes too", volume->name));
-  }
+  for (size_t i = 0; i < replaced.count; i++)
+    add_note(plan,
+             xasprintf("volume %s was reset, reverted or restored after the checkpoint, which the rollback undoes too", replaced.records[i]->name));
 }
 
 int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer, const struct keyring *ring, const struct api_principal *who,
@@ -448,10 +478,12 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
       return -1;
 
   note_replaced_volumes(plan);
+  if (check_can_stop(plan, err) < 0)
+    return -1;
 
   for (const struct rollback_item *item = plan->items; item < plan->items + plan->count; item++) {
     struct err cause;
-    if (check_can_stop(plan, item->workload, err) < 0 || check_can_start(&plan->all, item, err) < 0)
+    if (check_can_start(&plan->all, item, err) < 0)
       return -1;
     if (workload_holds(item->workload, plan->checkpoint) && check_clients_elsewhere(plan, item->workload, &caller, err) < 0)
       return -1;

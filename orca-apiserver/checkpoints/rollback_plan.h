@@ -41,6 +41,11 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
 /* Replaces the members of `work` with the present state of the items, in the same order. */
 void rollback_plan_record(const struct rollback_plan *plan, Model__DataRollbackWork *work);
 
+/* Returns whether the workload is a one-off container that must stop before the switch. */
+bool rollback_plan_stops_task(const struct rollback_plan *plan, const struct workload *workload);
+/* Returns an instance that must stop but whose node cannot stop it now, preferring one on an unreachable node. NULL: there is none. */
+const Model__Instance *rollback_plan_unstoppable(const struct rollback_plan *plan);
+
 /* Returns the spec with which the item starts on restored volumes, or NULL if it is not such a service. */
 const Model__ServiceSpec *rollback_plan_restored_holder(const struct rollback_plan *plan, const struct rollback_item *item);
 

@@ -113,6 +113,20 @@ static int test_archive(const struct operation_round *round, const struct rollba
   return passed;
 }
 
+/* Stopping the other clients now would keep them down until this node works again. */
+static int await_node(const struct operation_round *round, const Model__Instance *instance, struct err *err) {
+  Model__OperationStep *step = current_step(round);
+  if (!step->has_started_ms)
+    PB_SET(step, started_ms, round->now_ms);
+
+  if (round->now_ms - step->started_ms >= STOP_TIMEOUT_MINUTES * INT64_C(60000))
+    return err_set(err, ERR_TIMEOUT, "%s cannot be stopped, because the agent or Docker is down on node %s: see `orcactl doctor`", instance->service,
+                   instance->node);
+
+  operation_set_step(step, OPERATION(RUNNING), "waiting for the agent and Docker on node %s; the services still run", instance->node);
+  return 0;
+}
+
 static int stop_clients(const struct operation_round *round, struct rollback_plan *plan, struct err *err) {
   if (check_plan(round, plan, err) < 0)
     return -1;
@@ -122,6 +136,10 @@ static int stop_clients(const struct operation_round *round, struct rollback_pla
     if (rc <= 0)
       return rc;
   }
+
+  const Model__Instance *unstoppable = rollback_plan_unstoppable(plan);
+  if (unstoppable)
+    return await_node(round, unstoppable, err);
 
   rollback_plan_record(plan, round->operation->data_rollback);
   PB_SET(round->operation->data_rollback, stopped, true);
@@ -154,8 +172,7 @@ static bool may_still_run(const struct workloads *all, const struct workload *wo
 static const char *await_clients(const struct operation_round *round, const struct rollback_plan *plan) {
   const char *running = NULL;
   for (const struct workload *task = plan->all.list; task < plan->all.list + plan->all.count; task++) {
-    bool may_be_client = plan->has_database || workload_is_client(task, plan->checkpoint);
-    if (!workload_is_task(task) || !may_be_client || !may_still_run(&plan->all, task))
+    if (!rollback_plan_stops_task(plan, task) || !may_still_run(&plan->all, task))
       continue;
 
     workload_set_stopped(task, true, round->now_ms, round->txn);
@@ -174,26 +191,19 @@ static const char *await_clients(const struct operation_round *round, const stru
   return running;
 }
 
-static void report_unreachable_node(const struct operation_round *round, const struct rollback_plan *plan) {
-  for (size_t i = 0; i < plan->count; i++) {
-    struct api_records all = api_records_of(round->cache, API_INSTANCES, plan->all.project, plan->items[i].workload->name);
-
-    for (const Model__Instance *instance; (instance = api_next(&all));) {
-      if (!*PB_STR(instance->node) || node_can_work(round->cache, instance->node))
-        continue;
-
-      operation_set_step(current_step(round), OPERATION(RUNNING), "waiting for the unreachable node %s to stop %s", instance->node,
-                         instance->service);
-      return;
-    }
-  }
-  operation_set_step(current_step(round), OPERATION(RUNNING), STOPPING);
+static void report_stop(const struct operation_round *round, const struct rollback_plan *plan) {
+  const Model__Instance *instance = rollback_plan_unstoppable(plan);
+  if (instance)
+    operation_set_step(current_step(round), OPERATION(RUNNING), "waiting for the agent and Docker on node %s to stop %s", instance->node,
+                       instance->service);
+  else
+    operation_set_step(current_step(round), OPERATION(RUNNING), STOPPING);
 }
 
 static int switch_when_stopped(const struct operation_round *round, struct rollback_plan *plan, enum volume_rollback_state state, struct err *err) {
   Model__Operation *operation = round->operation;
   const char *running = await_clients(round, plan);
-  report_unreachable_node(round, plan);
+  report_stop(round, plan);
 
   if (!running && state == VOLUME_ROLLBACK_FILLED) {
     struct volume_edit edit = volume_edit_begin(round->writer, round->txn, operation->by);

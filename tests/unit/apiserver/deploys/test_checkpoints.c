@@ -235,6 +235,28 @@ static void a_renamed_service_takes_a_checkpoint_and_keeps_the_earlier_ones(void
   assert_int_equal(checkpoint_count(w), 0);
 }
 
+static void restore_volume(struct world *w, const char *name) {
+  Model__VolumeRecord record = *volume_get(&w->api.cache, "shop", name, "", NULL);
+  AUTO_FREE char *key = xasprintf(KEY_VOLUMES "shop/%s", name);
+  PB_SET(&record, replaced_ms, checkpoint_latest(&w->api.cache, "shop", "web")->created_ms + 1);
+  put(w, key, &record.base);
+}
+
+static void a_partial_restore_after_a_failed_deploy_leaves_no_default(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), ROLLED_BACK);
+  restore_volume(w, "files");
+  expect_in_plan(w, chosen(w)->id, "volume files was reset, reverted or restored after the checkpoint");
+
+  roll_out(w, APP("3"), ROLLED_BACK);
+  expect_refusal(w, "no default checkpoint, because volume files was reverted or restored after a failed deploy");
+
+  restore_volume(w, "files");
+  restore_volume(w, "data");
+  roll_out(w, APP("4"), COMPLETE);
+  assert_ptr_equal(chosen(w), checkpoint_latest(&w->api.cache, "shop", "web"));
+}
+
 static void a_retry_names_the_default_checkpoint(void **state) {
   struct world *w = *state;
   roll_out(w, APP("2"), ROLLED_BACK);
@@ -369,6 +391,7 @@ int main(void) {
       SHOP_TEST(failed_attempts_and_plain_rollbacks_keep_the_first_checkpoint),
       SHOP_TEST(retention_is_bounded_and_ends_with_the_service),
       SHOP_TEST(a_renamed_service_takes_a_checkpoint_and_keeps_the_earlier_ones),
+      SHOP_TEST(a_partial_restore_after_a_failed_deploy_leaves_no_default),
       SHOP_TEST(a_retry_names_the_default_checkpoint),
       SHOP_TEST(renaming_managed_postgres_fails_the_checkpoint),
       SHOP_TEST(stopped_services_go_back_together_whichever_starts_first),

@@ -58,6 +58,30 @@ static void clients_that_cannot_be_stopped_prevent_it(void **state) {
   expect_refusal(w, "agent or Docker is down on node n2");
 }
 
+static void an_agent_that_stops_during_the_copy_delays_the_stop(void **state) {
+  struct world *w = *state;
+  roll_out(w, APP("2"), COMPLETE);
+  json_decref(answer_to(w, "POST", ROLLBACK, "secret-admin", NULL, "checkpoint", chosen(w)->id, 202));
+
+  put_node(w, "n2", false, NULL);
+  Model__NodeStatus status = *api_cache_node_status(&w->api.cache, "n2");
+  PB_SET(&status, machine_answers, true);
+  put(w, KEY_NODE_STATUS "n2", &status.base);
+  put_instance(w, "shop", "deleted", 1, 1, "n2", MODEL__DESIRED__DESIRED_STOP);
+
+  assert_string_equal(advance(w)->phase, "copy");
+  assert_false(service(w, "web")->stopped);
+
+  AUTO_PB Model__Operation *overdue = api_copy_or_new(advance(w), &model__operation__descriptor);
+  struct storec_txn *txn = storec_txn_new();
+  overdue->steps[0]->started_ms -= HOUR;
+  operation_put(&w->api.cache, overdue, txn);
+  world_commit(w, txn, api_ignore_commit, NULL);
+
+  assert_non_null(strstr(advance(w)->error, "agent or Docker is down on node n2"));
+  assert_false(service(w, "web")->stopped);
+}
+
 static void a_rollback_and_its_undo_name_the_unfinished_revision(void **state) {
   struct world *w = *state;
   const char *removed = "web: revision 2 (a canary or incomplete rollout) is removed";
@@ -379,6 +403,7 @@ int main(void) {
       SHOP_TEST(the_switch_waits_for_stateless_clients),
       SHOP_TEST(a_concurrent_deploy_aborts_the_rollback),
       SHOP_TEST(clients_that_cannot_be_stopped_prevent_it),
+      SHOP_TEST(an_agent_that_stops_during_the_copy_delays_the_stop),
       SHOP_TEST(a_rollback_and_its_undo_name_the_unfinished_revision),
       SHOP_TEST(the_plan_names_what_it_leaves_alone),
       SHOP_TEST(another_writer_of_a_host_path_prevents_it),
