@@ -7,6 +7,8 @@
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/engines/backup_rules.h"
+#include "common/spec/engines/server_spec.h"
+#include "common/spec/rollout/awaited_server.h"
 #include "common/spec/rollout/sandbox_stop.h"
 #include "orca-apiserver/sandboxes/sandbox_networks.h"
 #include "orca-apiserver/state/feature_levels.h"
@@ -253,6 +255,17 @@ static bool has_changes(const struct sandbox_plan *plan) {
   return false;
 }
 
+/* A copy keeps only the dependencies that make another service a server, which must not exit. Those start earlier in any case. */
+static void keep_awaited_servers(const struct sandbox_plan *plan, const struct sandbox_entry *entry, Model__ServiceSpec *copy) {
+  size_t capacity = copy->n_depends_on;
+
+  for (const struct sandbox_entry *earlier = plan->entries; earlier < entry; earlier++) {
+    const Model__ServiceSpec *spec = earlier->revision->spec;
+    if (!spec->job && !spec_is_server(spec) && spec_is_awaited_as_server(spec, entry->revision->spec))
+      ARRAY_PUSH(copy->depends_on, copy->n_depends_on, capacity) = xstrdup(spec->name);
+  }
+}
+
 /* sandbox has its owner, node and phase. */
 static int put_new(struct record_writer *writer, const struct sandbox_plan *plan, Model__Sandbox *sandbox, struct storec_txn *txn, char ret_name[64],
                    struct err *err) {
@@ -275,8 +288,10 @@ static int put_new(struct record_writer *writer, const struct sandbox_plan *plan
     AUTO_PB Model__ServiceSpec *spec = sandbox_spec(entry->revision->spec, ret_name, entry->from_snapshot ? NULL : node, limitation);
     if (copies_networks)
       sandbox_copy_networks(writer->cache, entry->revision->spec, spec);
-    if (has_changes(plan))
+    if (has_changes(plan)) {
       sandbox_spec_add_deploy_steps(spec, entry->revision->spec, entry->changed);
+      keep_awaited_servers(plan, entry, spec);
+    }
     if (was_released(writer->cache, entry->revision))
       pb_free(TAKE(spec->release));
 

@@ -167,15 +167,17 @@ def test_a_compose_job_gets_new_files_and_secrets_only_in_the_sandbox(cluster, t
 
 
 @pytest.mark.long
-def test_a_compose_server_without_a_port_fails_it_by_exiting(cluster, tmp_path):
+@pytest.mark.parametrize("before", ["service_healthy", "service_started"])
+def test_a_compose_server_without_a_port_fails_it_by_exiting(cluster, tmp_path, before):
     def deploy(version, command, *flags):
-        tag = f"{IMAGE}-store-{version}"
+        condition = before if version == 1 else "service_healthy"
+        tag = f"{IMAGE}-store-{before}-{version}"
         subprocess.run(["docker", "build", "-qt", tag, "-"], input=f"FROM {IMAGE}\nCMD {json.dumps(command)}\n", text=True, check=True, timeout=120)
         tags.append(tag)
 
         shared = {"stop_signal": "SIGKILL", "x-orca": {"deploy": {"min_ready": "0s"}}}
         services = {"store": shared | {"image": tag, "healthcheck": {"test": ["CMD", "sh", "-c", ":"], "interval": "1s"}},
-                    "app": shared | {"image": IMAGE, "command": ["sleep", "9999"], "depends_on": {"store": {"condition": "service_healthy"}}}}
+                    "app": shared | {"image": IMAGE, "command": ["sleep", "9999"], "depends_on": {"store": {"condition": condition}}}}
         (tmp_path / "compose.yaml").write_text(json.dumps({"services": services}))
         return cluster.ctl("deploy", "-f", str(tmp_path / "compose.yaml"), "-p", "shop", *flags, check=False, timeout=200)
 
@@ -187,6 +189,9 @@ def test_a_compose_server_without_a_port_fails_it_by_exiting(cluster, tmp_path):
         exits = deploy(2, ["sh", "-c", "echo cannot upgrade"], "--rehearse")
         assert exits.returncode == 1 and "the rehearsal failed" in exits.stderr, exits
         assert container(cluster, "store")["Id"] == running
+
+        stays = deploy(3, ["sleep", "9998"], "--rehearse")
+        assert stays.returncode == 0, stays
     finally:
         docker("rmi", "-f", *tags, check=False)
 
