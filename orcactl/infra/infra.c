@@ -36,7 +36,7 @@ static const char *service_name(const void *list, size_t i) {
   return i < set->service_count ? PB_STR(set->services[i]->name) : NULL;
 }
 
-static bool is_mounted(const struct spec_set *set, const char *sha256) {
+bool infra_is_mounted(const struct spec_set *set, const char *sha256) {
   for (size_t i = 0; i < set->service_count; i++)
     if (spec_mounts_file(set->services[i], sha256))
       return true;
@@ -51,40 +51,46 @@ static bool is_wanted(const Model__ServiceSpec *s, const char *project, const ch
   return !count && strcmp(PB_STR(s->project), project) == 0;
 }
 
-static void keep_wanted(struct spec_set *set, const char *project, const char *const *names, int count) {
-  size_t kept = 0;
+static void move_unwanted_services(struct spec_set *set, const char *project, const char *const *names, int count, struct spec_set *omitted) {
   bool placed = set->place_count == set->service_count;
-  for (size_t i = 0; i < set->service_count; i++) {
-    bool keep = is_wanted(set->services[i], project, names, count);
-    if (placed && keep) {
-      struct spec_place other = set->places[kept];
-      set->places[kept] = set->places[i];
-      set->places[i] = other;
-    }
-    if (keep)
-      set->services[kept++] = set->services[i];
-    else
-      pb_free(set->services[i]);
+  size_t all = set->service_count;
+  omitted->services = xcalloc(all + 1, sizeof *omitted->services);
+  omitted->places = xcalloc(all + 1, sizeof *omitted->places);
+  set->service_count = 0;
+  if (placed)
+    set->place_count = 0;
+
+  for (size_t i = 0; i < all; i++) {
+    struct spec_set *to = is_wanted(set->services[i], project, names, count) ? set : omitted;
+    to->services[to->service_count++] = set->services[i];
+    if (placed)
+      to->places[to->place_count++] = set->places[i];
   }
-  set->service_count = kept;
-  for (; placed && set->place_count > kept; set->place_count--)
-    spec_place_free(&set->places[set->place_count - 1]);
-  pb_free(set->cluster);
-  set->cluster = NULL;
+}
+
+static void move_unmounted_files(struct spec_set *set, struct spec_set *omitted) {
+  size_t all = set->file_count;
+  omitted->files = xcalloc(all + 1, sizeof *omitted->files);
+  set->file_count = 0;
+
+  for (size_t i = 0; i < all; i++) {
+    struct spec_set *to = infra_is_mounted(set, set->files[i].sha256) ? set : omitted;
+    to->files[to->file_count++] = set->files[i];
+  }
+}
+
+static void keep_wanted(struct spec_set *set, const char *project, const char *const *names, int count, struct spec_set *omitted) {
+  move_unwanted_services(set, project, names, count, omitted);
+  move_unmounted_files(set, omitted);
+
+  pb_free(TAKE(set->cluster));
   if (set->commands) /* a deploy of named services has no project, and keeps none */
     command_file_keep_project(set->commands, project);
   if (set->commands && !set->commands->n_commands) /* the cluster would take it for the whole file */
     pb_free(TAKE(set->commands));
-  kept = 0;
-  for (size_t i = 0; i < set->file_count; i++)
-    if (is_mounted(set, set->files[i].sha256))
-      set->files[kept++] = set->files[i];
-    else
-      free(set->files[i].content);
-  set->file_count = kept;
 }
 
-int infra_keep(struct spec_set *set, const char *const *names, int count, struct err *err) {
+int infra_keep(struct spec_set *set, const char *const *names, int count, struct spec_set *omitted, struct err *err) {
   for (int k = 0; k < count; k++) {
     bool found = false;
     for (size_t i = 0; i < set->service_count && !found; i++)
@@ -95,17 +101,17 @@ int infra_keep(struct spec_set *set, const char *const *names, int count, struct
                   : err_set(err, ERR_NOT_FOUND, "the infra directory has no service %s", names[k]);
     }
   }
-  keep_wanted(set, "", names, count);
+  keep_wanted(set, "", names, count, omitted);
   json_decref(set->inactive); /* the other services are not orphans */
   set->inactive = NULL;
   return 0;
 }
 
 /* Keeps the services of a project. -1: no service belongs to it. */
-static int infra_keep_project(struct spec_set *set, const char *project, struct err *err) {
+static int infra_keep_project(struct spec_set *set, const char *project, struct spec_set *omitted, struct err *err) {
   for (size_t i = 0; i < set->service_count; i++)
     if (strcmp(PB_STR(set->services[i]->project), project) == 0) {
-      keep_wanted(set, project, NULL, 0);
+      keep_wanted(set, project, NULL, 0, omitted);
       return 0;
     }
   return err_set(err, ERR_NOT_FOUND, "the infra directory has no services or jobs in project %s", project);
@@ -136,13 +142,13 @@ static int locate(const char *file, char **ret_dir, char project[64], struct err
 }
 
 /* Keeps only the services that the arguments and --project (or --file) select. */
-static int keep_requested(const struct ctl *ctl, const char *project_of_file, struct spec_set *set, struct err *err) {
+static int keep_requested(const struct ctl *ctl, const char *project_of_file, struct spec_set *set, struct spec_set *omitted, struct err *err) {
   const char *project = ctl_value(ctl, "project");
   if (!project && *project_of_file)
     project = project_of_file;
   if (ctl->argc)
-    return infra_keep(set, (const char *const *)ctl->argv, ctl->argc, err);
-  return project ? infra_keep_project(set, project, err) : 0;
+    return infra_keep(set, (const char *const *)ctl->argv, ctl->argc, omitted, err);
+  return project ? infra_keep_project(set, project, omitted, err) : 0;
 }
 
 /* The spec of entry n in the body's "services" or "jobs". */
@@ -313,7 +319,7 @@ int infra_check(struct ctl *ctl, const char *dir) {
 }
 
 /* Reads the infra directory, and keeps what the arguments select. Returns an exit code; the caller frees the results also after a failure. */
-static int read_infra(struct ctl *ctl, struct spec_set *set, char **ret_dir, size_t *ret_unread) {
+static int read_infra(struct ctl *ctl, struct spec_set *set, struct spec_set *omitted, char **ret_dir, size_t *ret_unread) {
   struct err err;
   struct spec_faults faults = {0};
   const char *file = ctl_value(ctl, "file"), *environment = ctl_value(ctl, "env");
@@ -335,7 +341,7 @@ static int read_infra(struct ctl *ctl, struct spec_set *set, char **ret_dir, siz
   int read = spec_read_environment(*ret_dir, environment ? environment : "", variables, set, &faults, &err);
   json_decref(variables);
   *ret_unread = warn_of_unread_files(*ret_dir, set);
-  if (read < 0 || keep_requested(ctl, project, set, &err) < 0) {
+  if (read < 0 || keep_requested(ctl, project, set, omitted, &err) < 0) {
     key_location_refine(*ret_dir, set, &faults);
     rc = report_conflict(ctl, *ret_dir, &faults, &err);
   }
@@ -343,14 +349,14 @@ static int read_infra(struct ctl *ctl, struct spec_set *set, char **ret_dir, siz
   return rc;
 }
 
-static int read_compose(struct ctl *ctl, struct spec_set *set, char **ret_dir) {
+static int read_compose(struct ctl *ctl, struct spec_set *set, struct spec_set *omitted, char **ret_dir) {
   struct err err;
   struct spec_faults faults = {0};
   const char *file = ctl_value_at(ctl, "file", 0);
   *ret_dir = xstrdup(file ? file : "the Compose file");
   ctl->without_infra = true;
-  bool read =
-      compose_files_read(ctl, set, &faults, &err) == 0 && (!ctl->argc || infra_keep(set, (const char *const *)ctl->argv, ctl->argc, &err) == 0);
+  bool read = compose_files_read(ctl, set, &faults, &err) == 0 &&
+              (!ctl->argc || infra_keep(set, (const char *const *)ctl->argv, ctl->argc, omitted, &err) == 0);
   int rc = read ? CTL_OK : report_conflict(ctl, *ret_dir, &faults, &err);
   spec_faults_free(&faults);
   return rc;
@@ -400,18 +406,23 @@ static int finish_loading(struct ctl *ctl, const char *dir, size_t unread, struc
   return CTL_OK;
 }
 
-int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
+int infra_load_selection(struct ctl *ctl, struct spec_set *ret, json_t **body, struct spec_set *omitted) {
   AUTO(spec_set_free) struct spec_set set = {0};
   AUTO_FREE char *dir = NULL;
   size_t unread = 0;
   *body = NULL;
 
-  int rc = compose_files_are_meant(ctl) ? read_compose(ctl, &set, &dir) : read_infra(ctl, &set, &dir, &unread);
+  int rc = compose_files_are_meant(ctl) ? read_compose(ctl, &set, omitted, &dir) : read_infra(ctl, &set, omitted, &dir, &unread);
   if (rc != CTL_OK)
     return rc;
 
   assert(dir);
   return finish_loading(ctl, dir, unread, &set, ret, body);
+}
+
+int infra_load(struct ctl *ctl, struct spec_set *ret, json_t **body) {
+  AUTO(spec_set_free) struct spec_set omitted = {0};
+  return infra_load_selection(ctl, ret, body, &omitted);
 }
 
 /* The current directory stands for the infra directory: mounts and builds start there. */
@@ -439,9 +450,10 @@ static int read_service_file(struct ctl *ctl, const struct buf *text, const char
 
 int infra_load_application(struct ctl *ctl, const struct buf *service_file, const char *project, struct spec_set *ret, json_t **body) {
   AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO(spec_set_free) struct spec_set omitted = {0};
   AUTO_FREE char *dir = NULL;
   *body = NULL;
 
-  int rc = service_file ? read_service_file(ctl, service_file, project, &set, &dir) : read_compose(ctl, &set, &dir);
+  int rc = service_file ? read_service_file(ctl, service_file, project, &set, &dir) : read_compose(ctl, &set, &omitted, &dir);
   return rc == CTL_OK ? finish_loading(ctl, dir, 0, &set, ret, body) : rc;
 }

@@ -19,6 +19,7 @@
 #include "orcactl/commands/services/cmd_commands.h"
 #include "orcactl/commands/services/deploy_build.h"
 #include "orcactl/commands/services/deploy_rehearsal.h"
+#include "orcactl/commands/services/omitted_jobs.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/encrypted_files.h"
 #include "orcactl/infra/infra.h"
@@ -477,13 +478,12 @@ int cmd_deploy(struct ctl *ctl) {
     return cmd_plan(ctl);
   if (ctl_flag(ctl, "prune") && ctl->argc)
     return ctl_usage(ctl, "--prune applies to the whole infra directory and can't be combined with names");
-  struct spec_set set;
-  json_t *body;
-  int rc = infra_load(ctl, &set, &body);
-  if (rc != CTL_OK)
-    return rc;
-  rc = deploy_set(ctl, &set, body);
-  json_decref(body);
-  spec_set_free(&set);
-  return rc;
+
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO(spec_set_free) struct spec_set omitted = {0};
+  AUTO_JSON json_t *body = NULL;
+  int rc = infra_load_selection(ctl, &set, &body, &omitted);
+  if (rc == CTL_OK)
+    rc = omitted_jobs_warn(ctl, &set, body, &omitted);
+  return rc == CTL_OK ? deploy_set(ctl, &set, body) : rc;
 }

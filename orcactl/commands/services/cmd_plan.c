@@ -4,6 +4,7 @@
 #include "orcactl/commands/services/cmd_deploy.h"
 #include "orcactl/commands/services/deploy_build.h"
 #include "orcactl/commands/services/deploy_rehearsal.h"
+#include "orcactl/commands/services/omitted_jobs.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/encrypted_files.h"
 #include "orcactl/infra/infra.h"
@@ -57,15 +58,15 @@ int cmd_plan(struct ctl *ctl) {
   if (ctl_flag(ctl, "prune") && ctl->argc)
     return ctl_usage(ctl, "--prune applies to the whole infra directory and can't be combined with names");
 
-  struct spec_set set;
-  json_t *body;
-  int rc = infra_load(ctl, &set, &body);
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO(spec_set_free) struct spec_set omitted = {0};
+  AUTO_JSON json_t *body = NULL;
+  int rc = infra_load_selection(ctl, &set, &body, &omitted);
+  if (rc == CTL_OK)
+    rc = omitted_jobs_warn(ctl, &set, body, &omitted);
   if (rc != CTL_OK)
     return rc;
 
   infra_choose_secrets(ctl, &set, body);
-  rc = deploy_show_plan(ctl, &set, body);
-  json_decref(body);
-  spec_set_free(&set);
-  return rc;
+  return deploy_show_plan(ctl, &set, body);
 }

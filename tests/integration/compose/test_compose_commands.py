@@ -84,6 +84,75 @@ def test_an_init_job_runs_again_before_its_dependents(c, tmp_path):
     assert project.sh("web", "busybox cat /at-start") == "run\nrun\n"
 
 
+def test_a_deploy_of_named_services_warns_of_omitted_jobs(c, tmp_path):
+    def job(script, **keys):
+        return box(script, **keys) | {"x-orca": {}}
+
+    def after(name):
+        return {name: {"condition": "service_completed_successfully"}}
+
+    def write(version, seed=True):
+        project.write(migrate=job(f"echo {version} >/data/schema", volumes=["data:/data"]), seed=job("true", depends_on=after("migrate")),
+                      other=job(f"echo {version}"), report=box(depends_on=after("other")),
+                      web=box(volumes=["data:/data"], environment={"V": version}, depends_on=after("seed" if seed else "migrate")))
+
+    def warnings(*args, **keys):
+        return [line for line in project.ctl(*args, **keys).splitlines() if "omits it" in line]
+
+    def warning(name, command):
+        return f"warning: job named/{name} has to run before named/web, but this deploy omits it: to include it, run `orcactl deploy {command}`"
+
+    project = Project(c, tmp_path / "named")
+    write("1", seed=False)
+    assert warnings("deploy", "web", check=False) == [warning("migrate", "web named/migrate")]
+    write("1")
+    project.ctl("deploy")
+    assert not warnings("deploy", "web")
+
+    write("2")
+    assert warnings("plan", "web") == warnings("deploy", "web") == [warning("migrate", "web named/migrate")]
+    assert project.sh("web", "busybox cat /data/schema") == "1\n"
+    assert not warnings("deploy", "web", "named/migrate")
+    assert project.sh("web", "busybox cat /data/schema") == "2\n"
+
+    project.ctl("volume", "reset", "named/data", "--yes")
+    assert warnings("plan", "web") == [warning(name, "web named/seed named/migrate") for name in ("seed", "migrate")]
+
+
+@pytest.mark.long
+def test_an_omitted_job_is_compared_with_its_build_context(c, tmp_path):
+    project = Project(c, tmp_path / "built", migrate={"build": "migrations", "command": ["/bin/sh", "-c", "true"]},
+                      web=box(depends_on={"migrate": {"condition": "service_completed_successfully"}}))
+    context = project.directory / "migrations"
+    context.mkdir()
+    (context / "Dockerfile").write_text(f"FROM {IMAGE}\nCOPY . /migrations\n")
+    project.ctl("deploy")
+    assert "omits it" not in project.ctl("plan", "web")
+
+    (context / "2.sql").write_text("select 1;")
+    assert "job built/migrate has to run before built/web" in project.ctl("plan", "web")
+
+
+def test_a_fault_in_an_omitted_job_does_not_fail_the_deploy(c):
+    def write(project, text):
+        (c.infra / "services" / project).mkdir(parents=True, exist_ok=True)
+        (c.infra / "services" / project / "service.toml").write_text(text)
+
+    def write_job(value):
+        write("data", f'[[job]]\nname = "migrate"\nimage = "{IMAGE}"\ncommand = ["/bin/sh", "-c", "true"]\nenv = {{ V = "{value}" }}\n')
+
+    write("shop", f'[[service]]\nname = "web"\nimage = "{IMAGE}"\nreplicas = 0\ndepends_on = ["data/migrate"]\n')
+    write_job("1")
+    c.ctl("deploy")
+
+    write_job("2")
+    assert "to deploy it first, run `orcactl deploy data/migrate`" in c.ctl("deploy", "-p", "shop").stderr
+
+    write_job("${env.ORCA_TEST_UNSET}")
+    output = c.ctl("deploy", "web").stderr
+    assert "job data/migrate may have to run before shop/web" in output and "ORCA_TEST_UNSET" in output
+
+
 @pytest.mark.long
 def test_a_restart_policy_does_not_repeat_an_interrupted_job(c, tmp_path):
     def newest():

@@ -215,19 +215,22 @@ static void test_paths(void **state) {
 static void test_only_named_services(void **state) {
   (void)state;
   static const char text[] = "[[service]]\nname = \"web\"\nimage = \"x\"\n[[service]]\nname = \"db\"\nimage = \"y\"\n";
-  struct spec_set set = {0};
+  struct spec_set set = {0}, omitted = {0};
   struct spec_faults faults = {0};
   struct err err;
   assert_int_equal(spec_parse_services("s", text, sizeof text - 1, "shop", &set, &faults), 0);
   const char *names[] = {"shop/db"};
-  assert_int_equal(infra_keep(&set, names, 1, &err), 0);
+  assert_int_equal(infra_keep(&set, names, 1, &omitted, &err), 0);
   assert_int_equal(set.service_count, 1);
   assert_string_equal(set.services[0]->name, "db");
+  assert_int_equal(omitted.service_count, 1);
+  assert_string_equal(omitted.services[0]->name, "web");
+  spec_set_free(&omitted);
   names[0] = "dv";
-  assert_int_equal(infra_keep(&set, names, 1, &err), -1);
+  assert_int_equal(infra_keep(&set, names, 1, &omitted, &err), -1);
   assert_non_null(strstr(err.msg, "did you mean db"));
   names[0] = "other/db";
-  assert_int_equal(infra_keep(&set, names, 1, &err), -1);
+  assert_int_equal(infra_keep(&set, names, 1, &omitted, &err), -1);
   json_t *details = json_pack("[{s:s,s:s},{s:s},{s:s},{s:s}]", "path", "services[0].port", "message", "m", "path", "services[9].x", "path",
                               "services[0]", "path", "cluster.name");
   infra_name_faults(NULL, &set, details, NULL);
