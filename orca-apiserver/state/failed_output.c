@@ -24,17 +24,33 @@ const Model__JobRun *api_failed_release(const struct api_cache *cache, const cha
   return run && run->revision == rollout->revision && run->state != MODEL__RUN_STATE__RUN_SUCCEEDED ? run : NULL;
 }
 
+static const Model__ServiceSpec *find_deployed(const void *cache, const char *project, const char *name) {
+  return api_deployed_spec(cache, project, name);
+}
+
+struct awaited_jobs api_awaited_jobs(const struct api_cache *cache, const Model__ServiceSpec *spec) {
+  return awaited_jobs_of(spec, find_deployed, cache);
+}
+
 const Model__JobRun *api_failed_dependency(const struct api_cache *cache, const char *project, const char *service) {
   const Model__Rollout *rollout = failed_rollout(cache, project, service);
   const Model__ServiceSpec *spec =
       rollout && rollout->stable_revision != rollout->revision ? api_spec(cache, project, service, rollout->revision) : NULL;
-  for (size_t i = 0; spec && i < spec->n_depends_on; i++) {
-    const Model__Job *job = api_job_referenced(cache, project, spec->depends_on[i]);
+  const struct awaited_jobs jobs = api_awaited_jobs(cache, spec);
+  const Model__JobRun *not_started = NULL;
+
+  for (size_t i = 0; i < jobs.count; i++) {
+    const Model__Job *job = api_cache_job(cache, jobs.list[i]->project, jobs.list[i]->name, NULL);
     const Model__JobRun *run;
-    if (job && strcmp(job->project, project) == 0 && api_job_outcome(cache, job, &run) == JOB_OUTCOME_FAILED && run)
+    if (!job || strcmp(job->project, project) != 0 || api_job_outcome(cache, job, &run) != JOB_OUTCOME_FAILED || !run)
+      continue;
+
+    if (run->has_exit_code)
       return run;
+    if (!not_started) /* it may have failed only because a job before it did */
+      not_started = run;
   }
-  return NULL;
+  return not_started;
 }
 
 ProtobufCBinaryData api_failed_output(const struct api_cache *cache, const char *project, const char *service) {

@@ -3,6 +3,7 @@
 #ifndef ORCA_APISERVER_FAILED_OUTPUT_H
 #define ORCA_APISERVER_FAILED_OUTPUT_H
 
+#include "common/spec/rollout/awaited_jobs.h"
 #include "orca-apiserver/state/cache.h"
 
 /* Whether the revision's rollout has failed or is being rolled back. */
@@ -14,7 +15,10 @@ bool api_failed_output_is_due(const struct api_cache *cache, const char *project
 
 /* The run of the release command that made the rollout fail. NULL: none did. Borrowed from the cache. */
 const Model__JobRun *api_failed_release(const struct api_cache *cache, const char *project, const char *service);
-/* Likewise the run of a job in its own project that it has waited for. */
+/* Likewise the run of a job in its own project that it has waited for, directly or indirectly. */
 const Model__JobRun *api_failed_dependency(const struct api_cache *cache, const char *project, const char *service);
+
+/* The deployed jobs that a new revision with this spec waits for. spec may be NULL. */
+struct awaited_jobs api_awaited_jobs(const struct api_cache *cache, const Model__ServiceSpec *spec);
 
 #endif

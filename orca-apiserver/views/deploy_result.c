@@ -12,6 +12,7 @@
 #include "common/spec/spec.h"
 #include "orca-apiserver/access/secrets.h"
 #include "orca-apiserver/state/build_records.h"
+#include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/processes/process_group.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
@@ -310,7 +311,23 @@ static bool depends_on_held(const struct api_smap *held, const char *project, co
   return false;
 }
 
-static void hold_dependents(const Model__Deploy *deploy, struct verdict *verdicts) {
+/* An unchanged job or a running service can stand between the two. A revision that was complete waits only if it has no node. */
+static bool awaits_held_job(const struct api_cache *cache, const struct api_smap *held, const Model__DeployedService *entry,
+                            const struct verdict *v) {
+  if (!held->count || (entry->was_stable && !v->pending))
+    return false;
+
+  const struct awaited_jobs jobs = api_awaited_jobs(cache, v->spec);
+  for (size_t i = jobs.direct_count; i < jobs.count; i++) {
+    char id[SERVICE_ID_MAX];
+    const struct verdict *job = api_smap_get(held, service_id(id, jobs.list[i]->project, jobs.list[i]->name));
+    if (job && !job->decided)
+      return true;
+  }
+  return false;
+}
+
+static void hold_dependents(const struct api_cache *cache, const Model__Deploy *deploy, struct verdict *verdicts) {
   struct api_smap held = {0};
   char id[SERVICE_ID_MAX];
   for (size_t known = SIZE_MAX; known != held.count;) {
@@ -318,7 +335,7 @@ static void hold_dependents(const Model__Deploy *deploy, struct verdict *verdict
     for (size_t i = 0; i < deploy->n_services; i++) {
       const Model__DeployedService *entry = deploy->services[i];
       struct verdict *v = &verdicts[i];
-      v->held |= !v->decided && depends_on_held(&held, PB_STR(entry->project), v);
+      v->held |= !v->decided && (depends_on_held(&held, PB_STR(entry->project), v) || awaits_held_job(cache, &held, entry, v));
       v->is_job = entry->job;
       if (v->held)
         *api_smap_slot(&held, service_id(id, entry->project, entry->name)) = v;
@@ -374,7 +391,7 @@ static enum deploy_step advance_running(const struct api_cache *cache, const str
       changed = true;
     }
   }
-  hold_dependents(deploy, verdicts);
+  hold_dependents(cache, deploy, verdicts);
   for (size_t i = 0; i < deploy->n_services; i++)
     waits |= verdicts[i].busy && !verdicts[i].held;
   bool ends = !waits || timed_out, returns = has_to_return(deploy);

@@ -11,6 +11,7 @@
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/route_claims.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/job_view.h"
 #include "orca-apiserver/views/role_view.h"
@@ -285,6 +286,16 @@ static void why_job_is_awaited(const struct api_cache *cache, const Model__Job *
     snprintf(why, API_WHY_MAX, "the job %s", run && run->state == MODEL__RUN_STATE__RUN_RUNNING ? "is running" : "has not run yet");
 }
 
+/* why: "" if the dependency is satisfied. */
+static void wait_json(const char *id, const char *until, const char *why, struct api_json *json) {
+  api_json_object(json, NULL);
+  api_json_str(json, "service", id);
+  api_json_str(json, "until", until);
+  api_json_bool(json, "satisfied", !*why);
+  api_json_str(json, "reason", why);
+  api_json_object_end(json);
+}
+
 /* n: as for spec_dependency(). was_complete: then only services of depends_on are waited for. */
 static void dependency_json(const struct api_cache *cache, const struct api_stats *stats, const Model__ServiceSpec *spec, size_t n, bool was_complete,
                             struct api_json *json) {
@@ -310,12 +321,23 @@ static void dependency_json(const struct api_cache *cache, const struct api_stat
     snprintf(why, sizeof why, "%s: not started yet", v.status);
   else if (!by_start && v.ready + v.completed < wanted)
     snprintf(why, sizeof why, "%s: %u of %u ready", v.status, v.ready, wanted);
-  api_json_object(json, NULL);
-  api_json_str(json, "service", id);
-  api_json_str(json, "until", by_start ? "started" : job ? "succeeded" : "ready");
-  api_json_bool(json, "satisfied", !*why);
-  api_json_str(json, "reason", why);
-  api_json_object_end(json);
+
+  const char *result = job ? "succeeded" : "ready";
+  wait_json(id, by_start ? "started" : result, why, json);
+}
+
+/* Lists a job that `depends_on` does not name only while the revision waits for it. */
+static void indirect_jobs_json(const struct api_cache *cache, const Model__ServiceSpec *spec, struct api_json *json) {
+  const struct awaited_jobs jobs = api_awaited_jobs(cache, spec);
+
+  for (size_t i = jobs.direct_count; i < jobs.count; i++) {
+    char id[SERVICE_ID_MAX], why[API_WHY_MAX] = "";
+    const Model__Job *job = api_cache_job(cache, jobs.list[i]->project, jobs.list[i]->name, NULL);
+    if (job)
+      why_job_is_awaited(cache, job, false, true, why);
+    if (*why)
+      wait_json(service_id(id, job->project, job->name), "succeeded", why, json);
+  }
 }
 
 /* What decides about the number of instances. */
@@ -364,10 +386,15 @@ void api_explain_json(const struct api_cache *cache, const struct api_stats *sta
     api_json_null(json, "rollout");
   }
   scaling_json(service, json);
+
+  bool was_complete = v.rollout && v.rollout->stable_revision == v.revision;
   api_json_array(json, "depends_on");
   for (size_t i = 0; v.spec && spec_dependency(v.spec, i); i++)
-    dependency_json(cache, stats, v.spec, i, v.rollout && v.rollout->stable_revision == v.revision, json);
+    dependency_json(cache, stats, v.spec, i, was_complete, json);
+  if (!was_complete)
+    indirect_jobs_json(cache, v.spec, json);
   api_json_array_end(json);
+
   route_json(table, id, v.spec, json);
   struct api_records list = api_records_of(cache, API_INSTANCES, project, name);
   api_json_array(json, "instances");
