@@ -88,9 +88,19 @@ static bool runs_once(const struct mapping *m) {
   return lacks_restart_policy(m) && has_rule(m, "run_once");
 }
 
+/* Returns false for a service with errors, which is not deployed. */
+static bool is_replaced_start_first(const struct mapping *m) {
+  AUTO(spec_set_free) struct spec_set set = {0};
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  AUTO(import_project_free) struct import_project one = {.services = json_pack("[O]", m->out)};
+  memcpy(one.name, m->im->out->name, sizeof one.name);
+
+  read_specs(&one, false, NULL, &set, &faults);
+  return !faults.count && set.service_count && !spec_binds_node_resource(set.services[0]);
+}
+
 static bool overlaps(const struct mapping *m) {
-  bool binds_port = has(m, "extra_ports") || has(m, "host_port") || (has(m, "port") && strcmp(json_text(m->out, "network"), "host") == 0);
-  return !m->is_job && !chooses_update_order(m) && !has_rule(m, "exclusive") && !binds_port && !has(m, "volumes") && !has(m, "mac_address");
+  return !m->is_job && !chooses_update_order(m) && is_replaced_start_first(m);
 }
 
 static bool is_init_job(const struct mapping *m) {
