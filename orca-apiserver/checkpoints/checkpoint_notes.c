@@ -6,7 +6,7 @@
 #include "common/spec/rollout/checkpoint_gate.h"
 #include "orca-apiserver/checkpoints/default_checkpoint.h"
 #include "orca-apiserver/state/checkpoints/checkpoint_records.h"
-#include "orca-apiserver/state/deploy_records.h"
+#include "orca-apiserver/views/deploy_result.h"
 
 #define LIST_MAX 8192u
 
@@ -86,7 +86,8 @@ void checkpoint_notes_add(const struct api_cache *cache, Model__Deploy *deploy) 
       note_contents(cache, entry, checkpoint);
     api_smap_slot(&named, checkpoint->id);
 
-    if (entry->result < MODEL__DEPLOY_RESULT__DEPLOY_BLOCKED || api_smap_has(&hinted, checkpoint->id))
+    if (entry->result < MODEL__DEPLOY_RESULT__DEPLOY_BLOCKED || api_smap_has(&hinted, checkpoint->id) ||
+        deploy_met_data_rollback(cache, deploy, entry))
       continue;
 
     const Model__CheckpointMember *member = checkpoint_member(cache, checkpoint, entry->name);

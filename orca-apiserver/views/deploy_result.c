@@ -416,6 +416,25 @@ bool deploy_kept_instances(const struct api_cache *cache, const Model__Deploy *d
   return count && count == entry->before->replicas;
 }
 
+static bool has_stopped(const Model__Operation *operation, const Model__DeployedService *entry) {
+  const Model__DataRollbackWork *work = operation->data_rollback;
+  if (!work || !work->stopped || !names_contain(operation->projects, operation->n_projects, entry->project))
+    return false;
+
+  for (size_t i = 0; i < work->n_members; i++)
+    if (strcmp(work->members[i]->name, entry->name) == 0)
+      return true;
+  return false;
+}
+
+bool deploy_met_data_rollback(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *entry) {
+  struct api_records all = api_records(cache, API_OPERATIONS);
+  for (const Model__Operation *operation; (operation = api_next(&all));)
+    if (operation->created_ms >= deploy->started_ms && has_stopped(operation, entry))
+      return true;
+  return false;
+}
+
 /* Whether the service is as it was before the deploy, ready or not, and the scheduler has seen the revert. */
 static bool has_nothing_to_undo(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *entry) {
   const Model__Rollout *rollout = api_cache_rollout(cache, entry->project, entry->name);

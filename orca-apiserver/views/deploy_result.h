@@ -35,4 +35,7 @@ bool deploy_service_is_settled(const struct api_cache *cache, const struct api_s
 /* Whether a service of an open atomic deploy has exactly the instances that it had before the deploy. */
 bool deploy_kept_instances(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *entry);
 
+/* Whether a rollback with data has stopped the entry's service or job during the deploy. */
+bool deploy_met_data_rollback(const struct api_cache *cache, const Model__Deploy *deploy, const Model__DeployedService *entry);
+
 #endif

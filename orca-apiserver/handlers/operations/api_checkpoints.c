@@ -205,6 +205,11 @@ static void keys_json(const struct api_smap *texts, const char *key, struct api_
   api_json_array_end(json);
 }
 
+/* A job is at its wanted revision before that has succeeded. A service's unfinished rollout gets a note instead. */
+static uint64_t current_revision(const struct workload *workload) {
+  return (workload->service && workload->running ? workload->running : workload->wanted)->number;
+}
+
 static void reply_plan(struct api_request *r) {
   AUTO(rollback_plan_fini) struct rollback_plan plan = {0};
   struct err err;
@@ -236,8 +241,8 @@ static void reply_plan(struct api_request *r) {
     api_json_object(&json, NULL);
     api_json_id(&json, "service", service->project, workload->name);
     api_json_bool(&json, "job", workload->job != NULL);
-    api_json_u64(&json, "from", (workload->running ? workload->running : workload->wanted)->number);
-    api_json_u64(&json, "to", item->revision);
+    api_json_u64(&json, "from", current_revision(workload));
+    api_json_u64(&json, "to", item->is_possible_client ? current_revision(workload) : item->revision);
     api_json_bool(&json, "starts", item->starts);
     api_json_object_end(&json);
   }

@@ -398,8 +398,63 @@ static void the_start_phase_reports_causes_and_the_undo(void **state) {
     fail_msg("%s", detail);
 }
 
+static void deploy_migration(struct world *w, int version) {
+  AUTO_FREE char *body = xasprintf("{\"jobs\":[{\"project\":\"shop\",\"name\":\"migrate\",\"image\":\"x:%d\",\"depends_on\":[\"db\"]}]}", version);
+  json_decref(answer_to(w, "POST", "/api/v1/deploy", "secret-admin", body, NULL, NULL, 200));
+}
+
+static void the_plan_has_the_revision_of_an_unfinished_job(void **state) {
+  struct world *w = *state;
+  deploy_migration(w, 1);
+
+  Model__JobState job = MODEL__JOB_STATE__INIT;
+  PB_SET(&job, created_ms, api_cache_job(&w->api.cache, "shop", "migrate", NULL)->created_ms);
+  PB_SET(&job, handled, 1);
+  PB_SET(&job, succeeded_revision, 1);
+  char key[KEY_MAX];
+  key_service(key, KEY_JOB_STATE, "shop", "migrate");
+  put(w, key, &job.base);
+
+  deploy_migration(w, 2);
+  deploy(w, "", APP("2"));
+  take_checkpoints(w);
+  expect_in_plan(w, chosen(w)->id, "\"shop/migrate\",\"job\":true,\"from\":2,\"to\":1");
+}
+
+static bool last_deploy_advises_rollback(struct world *w) {
+  size_t count;
+  AUTO_FREE const Model__Deploy **all = deploys_by_age(&w->api.cache, &count);
+  assert_false(deploy_is_open(all[0]));
+
+  const Model__DeployedService *entry = deploy_find_service(all[0], "shop", "web");
+  assert_non_null(entry->checkpoint);
+  for (size_t i = 0; i < entry->n_notes; i++)
+    if (strstr(entry->notes[i], "to restore it, run"))
+      return true;
+  return false;
+}
+
+static void a_failed_deploy_advises_a_rollback(void **state) {
+  roll_out(*state, APP("2"), ROLLED_BACK);
+  assert_true(last_deploy_advises_rollback(*state));
+}
+
+static void a_deploy_that_a_rollback_ends_does_not_advise_one(void **state) {
+  struct world *w = *state;
+  deploy(w, "", APP("2"));
+  take_checkpoints(w);
+  put_rollout(w, "shop", "web", MODEL__ROLLOUT_STATE__ROLLOUT_FAILED, 2, 1);
+
+  start_rollback(w);
+  run_controller(w);
+  assert_false(last_deploy_advises_rollback(w));
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
+      SHOP_TEST(the_plan_has_the_revision_of_an_unfinished_job),
+      SHOP_TEST(a_failed_deploy_advises_a_rollback),
+      SHOP_TEST(a_deploy_that_a_rollback_ends_does_not_advise_one),
       SHOP_TEST(the_switch_waits_for_stateless_clients),
       SHOP_TEST(a_concurrent_deploy_aborts_the_rollback),
       SHOP_TEST(clients_that_cannot_be_stopped_prevent_it),
