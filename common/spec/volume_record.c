@@ -107,6 +107,12 @@ bool spec_backs_up_host_path(const Model__ServiceSpec *spec, const char *name) {
   return false;
 }
 
+bool spec_can_back_up_host_path(const Model__ServiceSpec *spec, const char *path) {
+  char name[VOLUME_NAME_MAX];
+  volume_name_of_host_path(path, name);
+  return !spec->identity && *path == '/' && !strchr(path, ':') && spec_uses_volume(spec, name);
+}
+
 /* The mounts of the service, then those of its sidecars. NULL: there are no more. */
 static const Model__Mount *mount_at(const Model__ServiceSpec *spec, size_t at) {
   if (at < spec->n_mounts)

@@ -37,6 +37,8 @@ void volume_portable_name(const char *name, char out[VOLUME_NAME_MAX]);
 void volume_host_copy(char out[VOLUME_COPY_MAX], const char *project, const char *name);
 /* Returns whether [service.backup] host_paths lists the host path with this name. spec may be NULL. */
 bool spec_backs_up_host_path(const Model__ServiceSpec *spec, const char *name);
+/* Returns whether host_paths may list this path. */
+bool spec_can_back_up_host_path(const Model__ServiceSpec *spec, const char *path);
 Model__VolumeStorage spec_volume_storage(const Model__Volume *volume);
 const char *spec_volume_option(const Model__Volume *volume, const char *key); /* borrowed; "": it has none */
 bool spec_uses_volume(const Model__ServiceSpec *spec, const char *name);      /* false for NULL */

@@ -96,6 +96,15 @@ static int check_unmounted_data(const struct api_cache *cache, const Model__Serv
   return 0;
 }
 
+static int refuse_bind_mount(const Model__ServiceSpec *spec, const char *path, struct err *err) {
+  Model__ServiceSpec main_container = *spec; /* shares its parts */
+  main_container.n_containers = 0;
+
+  const char *remedy =
+      spec_can_back_up_host_path(&main_container, path) ? "list it in `host_paths` of [service.backup]" : "move its data to a named volume";
+  return err_set(err, ERR_UNPROCESSABLE, "%s writes to the bind mount %s: %s and deploy that first, or mount it read-only", spec->name, path, remedy);
+}
+
 int sandbox_check_snapshot(const struct api_cache *cache, const Model__ServiceSpec *spec, struct err *err) {
   const Model__Mount *mount;
   for (size_t i = 0; (mount = spec_mount(spec, i)); i++) {
@@ -105,9 +114,7 @@ int sandbox_check_snapshot(const struct api_cache *cache, const Model__ServiceSp
 
     volume_name_of_host_path(mount->source, name);
     if (!is_replaced_host_path(spec, name) || !volume_exists(volume_get(cache, spec->project, name, "", NULL)))
-      return err_set(err, ERR_UNPROCESSABLE,
-                     "%s writes to the bind mount %s: list it in `host_paths` of [service.backup] and deploy that first, or mount it read-only",
-                     spec->name, mount->source);
+      return refuse_bind_mount(spec, mount->source, err);
   }
 
   if (spec->n_volumes && spec->replicas_mode == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE)

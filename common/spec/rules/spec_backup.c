@@ -128,12 +128,9 @@ void spec_finish_service_backup(struct spec_reader *r, const struct toml_value *
 static void check_host_paths(struct spec_reader *r, const struct toml_value *at, const Model__ServiceSpec *spec) {
   for (size_t i = 0; spec->backup && i < spec->backup->n_host_paths; i++) {
     const char *path = spec->backup->host_paths[i];
-    char name[VOLUME_NAME_MAX];
-    volume_name_of_host_path(path, name);
-
     if (spec->identity)
       spec_fault(r, at, "`host_paths` cannot be combined with `identity`: use a named volume");
-    else if (*path != '/' || strchr(path, ':') || !spec_uses_volume(spec, name))
+    else if (!spec_can_back_up_host_path(spec, path))
       spec_fault(r, at, "`host_paths` lists %s: it must be the source of a writable mount of this service, without `shared` or a colon", path);
   }
 }

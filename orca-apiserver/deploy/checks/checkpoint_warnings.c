@@ -34,9 +34,9 @@ void checkpoint_warnings(const struct spec_set *set, void (*warn)(void *arg, con
     if (!path)
       continue;
 
+    const char *remedy = spec_can_back_up_host_path(spec, path) ? "list it in `host_paths` of [service.backup]" : "move the data to a named volume";
     AUTO_FREE char *text =
-        xasprintf("%s/%s has its data in the bind mount %s, which checkpoints do not cover: list it in `host_paths` of [service.backup]",
-                  spec->project, spec->name, path);
+        xasprintf("%s/%s has its data in the bind mount %s, which checkpoints do not cover: %s", spec->project, spec->name, path, remedy);
     warn(arg, text);
   }
 

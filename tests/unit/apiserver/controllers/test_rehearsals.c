@@ -64,7 +64,8 @@ static void only_data_in_the_project_can_be_rehearsed(void **state) {
       {"env = { A = 'postgres://db/app', B = 'postgres://db.example.com/app' }", "a database outside the project (B)"},
       {"env.DB_HOST = 'sql.example.com'", "a database outside the project (DB_HOST)"},
       {"env.STORE = '192.0.2.1:3306'", "a database outside the project (STORE)"},
-      {"mounts = ['/srv/uploads:/uploads:rw']", "bind mount /srv/uploads"},
+      {"mounts = ['/srv/uploads:/uploads:rw']", "bind mount /srv/uploads: list it in `host_paths`"},
+      {"mounts = [{ source = '/srv/uploads', target = '/uploads', read_only = false, shared = true }]", "bind mount /srv/uploads: move its data"},
       {"volumes = [{ source = 'new', target = '/new', copy_from = 'old' }]", "the new volume new"},
       {"identity = true\nreplicas = 3", "several members"},
   };

@@ -64,9 +64,12 @@ static void a_one_shot_service_stays_completed(void **state) {
   expect_after_exit(DB("x:1", ",'command':['setup'],'readiness':{'exec':['sh','-c','[ -f ca.crt ]']}") COMPOSE_CLIENT("depends_on"), false);
 }
 
+static bool advises_host_paths;
+
 static void count_warning(void *arg, const char *text) {
   assert_non_null(strstr(text, "shop/db has its data in the bind mount /srv/pg"));
   ++*(unsigned *)arg;
+  advises_host_paths = strstr(text, "host_paths") != NULL;
 }
 
 static unsigned warnings_about_checkpoints(const char *db_keys, const char *web_keys) {
@@ -82,11 +85,16 @@ static unsigned warnings_about_checkpoints(const char *db_keys, const char *web_
 }
 
 #define BIND_MOUNT "mounts = ['/srv/pg:/var/lib/postgresql/data:rw']\n"
+#define SHARED_MOUNT "mounts = [{ source = '/srv/pg', target = '/var/lib/postgresql/data', read_only = false, shared = true }]\n"
 #define CHECKPOINT "deploy.checkpoint = true"
 
 static void a_database_that_checkpoints_omit_gets_a_warning(void **state) {
   (void)state;
   assert_int_equal(warnings_about_checkpoints(BIND_MOUNT, CHECKPOINT), 1);
+  assert_true(advises_host_paths);
+  assert_int_equal(warnings_about_checkpoints(SHARED_MOUNT, CHECKPOINT), 1);
+  assert_false(advises_host_paths);
+
   assert_int_equal(warnings_about_checkpoints(BIND_MOUNT, ""), 0);
   assert_int_equal(warnings_about_checkpoints(BIND_MOUNT "backup.host_paths = ['/srv/pg']", CHECKPOINT), 0);
   assert_int_equal(warnings_about_checkpoints("volumes = ['data:/var/lib/postgresql/data']", CHECKPOINT), 0);
