@@ -1,5 +1,7 @@
 #include "common/spec/job_outcome.h"
 
+#include <string.h>
+
 #include "common/bus/pb.h"
 #include "common/spec/rollout/checkpoint_gate.h"
 #include "common/spec/spec.h"
@@ -22,6 +24,11 @@ enum job_outcome job_outcome(const Model__Job *job, const Model__ServiceSpec *sp
 
 const char *job_outcome_reason(const Model__Job *job, const Model__JobRun *newest) {
   return newest && newest->revision == job->revision ? PB_STR(newest->reason) : "it was stopped before it ran";
+}
+
+int job_reason_cause_length(const char *reason) {
+  const char *advice = strstr(reason, ": the run may have completed, so check its effects");
+  return (int)(advice ? (size_t)(advice - reason) : strlen(reason));
 }
 
 /* Docker does not restart the migration of a Compose project either: a second attempt may skip its half-finished work. */

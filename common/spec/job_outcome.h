@@ -16,6 +16,8 @@ enum job_outcome {
 enum job_outcome job_outcome(const Model__Job *job, const Model__ServiceSpec *spec, const Model__JobState *state, const Model__JobRun *newest);
 /* Why it has failed: "exit code 1". Borrowed from the run. */
 const char *job_outcome_reason(const Model__Job *job, const Model__JobRun *newest);
+/* Returns the length of a run's reason without the advice to check the effects of a lost run. */
+int job_reason_cause_length(const char *reason);
 
 /* Returns whether an interrupted run of the job is repeated: its `reschedule` key, or the default. */
 bool job_is_rescheduled(const Model__ServiceSpec *spec);

@@ -85,10 +85,11 @@ static bool advance_restore(const struct step *s, const Model__SandboxService *e
 
 /* ---- jobs and release commands ---- */
 
+/* A run in a sandbox has no effects that the user must check. */
 static void fail_run(const struct step *s, const Model__ServiceSpec *spec, const Model__JobRun *run, bool blames_service) {
   const char *reason = run && *PB_STR(run->reason) ? run->reason : "it has no running container";
-  AUTO_FREE char *message =
-      xasprintf("%s %s %s (%s)", spec->job ? "job" : "the release command of", spec->name, blames_service ? "failed" : "could not be run", reason);
+  AUTO_FREE char *message = xasprintf("%s %s %s (%.*s)", spec->job ? "job" : "the release command of", spec->name,
+                                      blames_service ? "failed" : "could not be run", job_reason_cause_length(reason), reason);
   AUTO_FREE char *error =
       with_quoted_output(s->ctx->cache, s->ctx->keyring, s->sandbox->origin, message, run ? run->last_lines : (ProtobufCBinaryData){0});
   sandbox_fail(s, blames_service ? spec->name : NULL, error);

@@ -59,6 +59,7 @@ def test_an_interrupted_rehearsal_does_not_pass(node, place, cause):
     wait_for(lambda: newest()["state"] != "running", 240, every=1)
     operation = newest()
     assert operation["rehearsal"]["result"] != "passed" and cause in operation["error"], operation
+    assert "check its effects" not in operation["error"]
 
 
 def test_an_interrupted_compose_job_fails_until_the_next_deploy(node):

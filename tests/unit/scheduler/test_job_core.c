@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "common/cron/zone.h"
+#include "common/spec/job_outcome.h"
 #include "orca-scheduler/job_core.h"
 #include "tests/unit/scheduler/xorshift.h"
 
@@ -222,6 +223,7 @@ static void a_lost_node_costs_an_attempt(void **state) {
   step(&b);
   assert_int_equal(b.runs[0].state, MODEL__RUN_STATE__RUN_PENDING);
   assert_string_equal(b.runs[0].reason, "its node cannot be reached: the run may have completed, so check its effects before you run it again");
+  assert_int_equal(job_reason_cause_length(b.runs[0].reason), strlen("its node cannot be reached"));
   b.now += JOB_RETRY_MS << JOB_RESCHEDULES;
   step(&b); /* what may still run there is not waited for */
   assert_int_equal(b.runs[0].instance, 2);
