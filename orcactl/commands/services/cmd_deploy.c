@@ -54,7 +54,7 @@ static void print_jobs(const json_t *changes) {
     if (!json_flag(one, "job") || strcmp(json_text(one, "action"), "remove") == 0)
       continue;
     printf("%s  job deployed (revision %lld)%s\n", CLEAN(json_text(one, "service")), json_int(one, "revision"),
-           json_flag(one, "runs") ? ": running now" : "");
+           json_flag(one, "runs") ? ": queued to run" : "");
   }
 }
 

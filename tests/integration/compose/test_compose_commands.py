@@ -75,7 +75,7 @@ def test_an_init_job_runs_again_before_its_dependents(c, tmp_path):
     assert "Nothing to change" in project.ctl("deploy")
 
     project.ctl("volume", "reset", "init/data", "--yes")
-    assert "running now" in project.ctl("deploy")
+    assert "queued to run" in project.ctl("deploy")
     assert project.sh("web", "busybox cat /at-start") == "run\n"
     assert "Nothing to change" in project.ctl("deploy")
 
@@ -188,12 +188,12 @@ def test_a_migration_runs_for_an_empty_volume_but_not_after_a_revert(c, tmp_path
     project.ctl("deploy")
 
     project.write(db=box(volumes=["data:/data"]), **services)
-    assert "running now" in project.ctl("deploy")
+    assert "queued to run" in project.ctl("deploy")
     assert "Nothing to change" in project.ctl("deploy")
 
     project.ctl("volume", "reset", "schema/data", "--yes")
     project.ctl("volume", "revert", "schema/data", "--yes")
-    assert "running now" not in project.ctl("deploy")
+    assert "queued to run" not in project.ctl("deploy")
 
 
 @pytest.mark.long
