@@ -183,7 +183,7 @@ void text_wrap(const char *s, unsigned used, unsigned indent, unsigned columns, 
 }
 
 char *text_bytes(uint64_t bytes, char out[16]) {
-  static const char *const units[] = {"", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"};
+  static const char *const units[] = {"B", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"};
   double v = (double)bytes;
   size_t unit = 0;
   while (v >= 1000 && unit + 1 < sizeof units / sizeof *units) {

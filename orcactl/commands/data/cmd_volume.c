@@ -41,12 +41,7 @@ static const char *size_text(const json_t *of, char out[16]) {
   if (!json_is_integer(json_object_get(of, "size")))
     return "-";
 
-  uint64_t bytes = (uint64_t)json_int(of, "size");
-  if (bytes >= 1024)
-    return text_bytes(bytes, out);
-
-  snprintf(out, 16, "%uB", (unsigned)bytes);
-  return out;
+  return text_bytes((uint64_t)json_int(of, "size"), out);
 }
 
 static void add_users(const json_t *volume, struct buf *to) {

@@ -98,9 +98,9 @@ static void test_numbers(void **state) {
   (void)state;
   char out[16];
   text_bytes(0, out);
-  assert_string_equal(out, "0");
+  assert_string_equal(out, "0B");
   text_bytes(999, out);
-  assert_string_equal(out, "999");
+  assert_string_equal(out, "999B");
   text_bytes(1536, out);
   assert_string_equal(out, "1.5Ki");
   text_bytes(UINT64_C(20) << 30, out);
