@@ -1,8 +1,12 @@
 #include "orca-apiserver/views/job_view.h"
 
+#include <inttypes.h>
 #include <string.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "common/spec/rollout/checkpoint_gate.h"
 #include "common/spec/rules/spec_inherit.h"
 #include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/processes/revision_commit.h"
@@ -48,6 +52,14 @@ void api_run_json(const Model__JobRun *run, bool detail, struct api_json *json) 
     log_json(run, json);
 }
 
+/* Returns why a scheduled job still runs an earlier revision, or NULL. The caller frees it. */
+static char *describe_kept_revision(const Model__Job *job, const Model__JobState *state) {
+  const char *error = checkpoint_job_error(job);
+  if (!error || !state || !state->next_tick_ms || state->revision == job->revision)
+    return NULL;
+  return xasprintf("revision %" PRIu64 " still runs on its schedule: %s", state->revision, error);
+}
+
 void api_job_json(const struct api_cache *cache, const Model__Job *job, size_t runs, bool detail, struct api_json *json) {
   const Model__JobState *state = api_cache_job_state(cache, job->project, job->name);
   const Model__Revision *revision = api_cache_revision(cache, job->project, job->name, job->revision);
@@ -73,9 +85,12 @@ void api_job_json(const struct api_cache *cache, const Model__Job *job, size_t r
   api_json_str(json, "schedule", PB_STR(rules->schedule));
   api_json_str(json, "tz", *PB_STR(rules->schedule) ? (*PB_STR(rules->tz) ? rules->tz : "UTC") : "");
   api_json_str(json, "overlap", overlap_text(rules->overlap));
-  api_json_time(json, "next", state && !job->suspended && state->revision == job->revision ? state->next_tick_ms : 0);
+
+  AUTO_FREE char *kept = describe_kept_revision(job, state);
+  const char *error = state ? PB_STR(state->error) : "";
+  api_json_time(json, "next", state && !job->suspended && (kept || state->revision == job->revision) ? state->next_tick_ms : 0);
   api_json_time(json, "last_success", state ? state->last_success_ms : 0);
-  api_json_str(json, "error", state ? PB_STR(state->error) : "");
+  api_json_str(json, "error", kept ? kept : error);
   api_json_u64(json, "running", live);
   build_health_json(cache, job->project, job->name, json);
   api_json_array(json, "runs");

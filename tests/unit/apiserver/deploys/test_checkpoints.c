@@ -147,6 +147,36 @@ static void a_full_disk_fails_the_deploy_until_it_is_repeated(void **state) {
   assert_true(may_start(w, "web") && may_start(w, "worker") && chosen(w));
 }
 
+static void deploy_with_cron(struct world *w, const char *version) {
+  AUTO_FREE char *body =
+      xasprintf("{'services':[" APP("%s") "],'jobs':[{'project':'shop','name':'cron','image':'x:%s','schedule':'@hourly'}]}", version, version);
+  for (char *c = body; (c = strchr(c, '\''));)
+    *c = '"';
+
+  json_decref(answer_to(w, "POST", "/api/v1/deploy", "secret-admin", body, NULL, NULL, 200));
+  take_checkpoints(w);
+}
+
+static void a_scheduled_job_reports_the_revision_that_a_failed_checkpoint_keeps(void **state) {
+  struct world *w = *state;
+  deploy_with_cron(w, "1");
+
+  Model__JobState scheduled = MODEL__JOB_STATE__INIT;
+  scheduled.project = TEXT("shop");
+  scheduled.name = TEXT("cron");
+  PB_SET(&scheduled, revision, 1);
+  PB_SET(&scheduled, next_tick_ms, T0);
+  put(w, KEY_JOB_STATE "shop/cron", &scheduled.base);
+
+  fill_disk(w);
+  deploy_with_cron(w, "2");
+
+  AUTO_JSON json_t *response = answer_to(w, "GET", "/api/v1/jobs/cron", "secret-admin", NULL, NULL, NULL, 200);
+  const json_t *job = json_object_get(response, "job");
+  assert_true(json_is_string(json_object_get(job, "next")));
+  assert_non_null(strstr(json_text(job, "error"), "revision 1 still runs on its schedule"));
+}
+
 static void a_failed_copy_cancels_the_restart_for_a_new_password(void **state) {
   struct world *w = *state;
   char body[] = "{'secrets':{'shop':{'DB':'second'}},'services':[" APP("${secrets.DB}") "," DATABASE "]}";
@@ -386,6 +416,7 @@ int main(void) {
       SHOP_TEST(an_outdated_worker_does_not_refuse_the_key),
       SHOP_TEST(a_password_in_a_mounted_file_identifies_a_client),
       SHOP_TEST(a_full_disk_fails_the_deploy_until_it_is_repeated),
+      SHOP_TEST(a_scheduled_job_reports_the_revision_that_a_failed_checkpoint_keeps),
       SHOP_TEST(a_failed_copy_cancels_the_restart_for_a_new_password),
       SHOP_TEST(a_worker_that_is_ready_before_the_build_gets_the_checkpoint),
       SHOP_TEST(failed_attempts_and_plain_rollbacks_keep_the_first_checkpoint),
