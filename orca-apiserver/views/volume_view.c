@@ -135,6 +135,7 @@ static void common_json(const struct api_cache *cache, const Model__VolumeRecord
   api_json_str(json, "state", volume_state_name(record->state));
   char note[SEED_NOTE_MAX];
   seed_note(cache, record, note);
+  api_json_bool(json, "preview", api_record(cache, API_PREVIEWS, record->project, NULL) != NULL);
   api_json_bool(json, "awaits_seed", volume_awaits_seed(cache, record));
   api_json_str(json, "seed_note", note);
   seed_json(cache, record, json);

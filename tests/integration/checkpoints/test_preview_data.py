@@ -103,6 +103,7 @@ def test_the_application_masks_its_database_and_the_preview_migrates_it(cluster)
     assert copy.query("select distinct email, migrated from people;") == ["masked|7"] and db.query(READ) == [PRIVATE]
     assert_no_trace(c, production)
     assert PASSWORD not in json.dumps(copy.container()) and not files_with(verifier, volumes(c) - production)
+    assert {one["project"] for one in c.api("GET", "/api/v1/volumes").json()["volumes"] if one["preview"]} == {"try"}
     (volume,) = volumes(c) - production
     wait_for(lambda: docker("ps", "-q", "--filter", "name=orca-keep-", "--filter", f"volume={volume}"), 60, message="it is protected from pruning")
     assert c.get("try.shop.test").status == 401 and c.get("shop.test").status == 200

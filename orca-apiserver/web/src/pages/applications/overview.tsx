@@ -67,7 +67,7 @@ function ClusterBackup({ backup }: { readonly backup: Status["backup"] }): VNode
 function DataSafety({ status }: { readonly status: Status }): VNode {
   const volumes = useLive("/volumes", {}, ON_EVENTS);
   const list = (copies: Schema<"Volumes">["volumes"]): VNode => {
-    const all = currentVolumes(copies).filter((volume) => volume.services.length + volume.jobs.length > 0).map((volume) => ({ volume, ...protectionOf(volume, status.services) })).sort((a, b) => WORST_FIRST.indexOf(a.tone) - WORST_FIRST.indexOf(b.tone));
+    const all = currentVolumes(copies).filter((volume) => !volume.preview && volume.services.length + volume.jobs.length > 0).map((volume) => ({ volume, ...protectionOf(volume, status.services) })).sort((a, b) => WORST_FIRST.indexOf(a.tone) - WORST_FIRST.indexOf(b.tone));
     const exposed = all.filter(({ tone }) => tone === "bad" || tone === "warning").length;
     return (
       <ul class="items">

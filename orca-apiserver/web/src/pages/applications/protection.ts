@@ -27,6 +27,7 @@ export function protectionOf(volume: Volume, services: readonly ServiceSummary[]
   const backupAge = secondsSince(volume.last_backup?.time);
   const standbyAge = secondsSince(volume.standby?.time);
   if (toneOf(volume.state) === "bad") return { tone: "bad", text: `volume is ${volume.state}` };
+  if (volume.preview) return { tone: "neutral", text: "deleted with its preview" };
   if (failure) return { tone: "bad", text: `last backup failed: ${failure}` };
   if (failedProof) return { tone: "bad", text: `restore test failed: ${failedProof}` };
   if (standbyFault) return { tone: "bad", text: `standby copy: ${standbyFault}` };
