@@ -2698,13 +2698,14 @@ schemas:
 
   GitProject:
     type: object
-    required: [has_repo, repo, require_signed, has_key, services, commit, result, message]
+    required: [has_repo, repo, require_signed, has_key, services, rolled_back, commit, result, message]
     properties:
       has_repo: {type: boolean}
       repo: {type: string}
       require_signed: {type: boolean}
       has_key: {type: boolean}
       services: *strings
+      rolled_back: *strings
       commit: {type: string}
       result: {type: string}
       message: {type: string}

@@ -24,6 +24,7 @@
 #include "orca-apiserver/git/addition.h"
 #include "orca-apiserver/git/deploy_key.h"
 #include "orca-apiserver/git/git_state.h"
+#include "orca-apiserver/git/push_revisions.h"
 #include "orca-apiserver/git/git_task.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
@@ -366,6 +367,16 @@ void api_get_git_project(struct api_request *r) {
     if (strncmp(state->services[i], r->param, len) == 0 && state->services[i][len] == '/')
       api_json_str(&json, NULL, state->services[i] + len + 1);
   api_json_array_end(&json);
+
+  AUTO_JSON json_t *rolled_back = push_rolled_back(cache, state);
+  api_json_array(&json, "rolled_back");
+  json_each(one, rolled_back) {
+    const char *id = json_as_text(one);
+    if (strncmp(id, r->param, len) == 0 && id[len] == '/')
+      api_json_str(&json, NULL, id + len + 1);
+  }
+  api_json_array_end(&json);
+
   api_json_str(&json, "commit", PB_STR(state->commit));
   api_json_str(&json, "result", PB_STR(state->result));
   api_json_str(&json, "message", sees_all ? PB_STR(state->message) : "");

@@ -254,7 +254,8 @@ def test_a_worker_is_committed_to_the_infra_repository(b, c, tmp_path):
     """Last in this file, because the cluster keeps the repository."""
     with GitHost() as host:
         settings = f'[cluster]\nname = "test"\n[git]\nrepo = "{host.create("acme/infra")}"\n'
-        Checkout(host, "acme/infra", tmp_path / "infra").push({"cluster.toml": settings, "services/infra/service.toml": service("site")})
+        checkout = Checkout(host, "acme/infra", tmp_path / "infra")
+        checkout.push({"cluster.toml": settings, "services/infra/service.toml": service("site"), "services/undone/service.toml": service("app")})
         assert c.api("POST", "/api/v1/deploy", {"services": [], "cluster": tomllib.loads(settings)}).status == 200
         wait_for(lambda: c.api("GET", "/api/v1/git").json()["result"] == "deployed", 90)
         log_in(b, c.token())
@@ -263,6 +264,13 @@ def test_a_worker_is_committed_to_the_infra_repository(b, c, tmp_path):
         submit(b, "Add a worker", "will be committed", confirm="Commit and deploy", command="--queue mail")
         git("pull", "--quiet", "origin", "main", cwd=tmp_path / "infra")
         assert tomllib.loads((tmp_path / "infra/services/infra/service.toml").read_text())["service"][1] == {"name": "worker", "inherit": "site", "command": ["--queue", "mail"]}
+
+        checkout.push({"services/undone/service.toml": service("app", 'env = { V = "2" }')})
+        c.ctl("git", "deploy")
+        assert spec(c, "undone", "app")["env"] == {"V": "2"}
+        c.ctl("rollback", "undone/app")
+        go(b, "service/undone/app/variables")
+        submit(b, "Add a variable", "also reverts its newer settings", confirm="Commit and deploy", name="MODE", value="a")
 
         go(b, "alerts")
         b.click("Add a receiver")

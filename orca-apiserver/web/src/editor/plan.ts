@@ -57,7 +57,12 @@ async function wayOf(draft: Draft, plan: Schema<"Plan">): Promise<ChosenWay> {
     const obstacle = git.require_signed ? "The repository requires signed commits, so make the change there."
       : ofGit.job || draft.format === "yaml" ? "Edit jobs and Compose files in the repository."
       : all.length > 1 ? "Edit this service separately, or change it in the repository." : "";
-    return { way: obstacle ? "none" : "change", reason: `${ofGit.service} comes from ${repo}. ${obstacle || "Your change will be committed to the repository."}` };
+    const { project, name } = partsOf(ofGit.service);
+    const isRolledBack = answers[projects.indexOf(project)]?.rolled_back.includes(name);
+    const effect = isRolledBack
+      ? "The service was rolled back, so the commit also reverts its newer settings in the repository. The plan does not show those."
+      : "Your change will be committed to the repository.";
+    return { way: obstacle ? "none" : "change", reason: `${ofGit.service} comes from ${repo}. ${obstacle || effect}` };
   }
   if (plan.unchanged.length || projects.length > 1 || plan.changes.some((change) => change.action !== "create"))
     return { way: "deploy", reason: `This will be deployed without a commit, because the affected services are not in ${repo}.` };
