@@ -1929,6 +1929,7 @@ schemas:
             member: {type: integer}
             node: {type: string}
             state: {type: string}
+            preview: {type: boolean}
             awaits_seed: {type: boolean}
             seed_note: {type: string}
             seed_version: {type: string}
