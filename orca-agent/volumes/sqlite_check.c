@@ -4,10 +4,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
+#include <inttypes.h>
 #include <sqlite3.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "common/cleanup.h"
+#include "orca-agent/volumes/snapshot_space.h"
 
 #define MAGIC "SQLite format 3"
 #define MESSAGE_MAX 160
@@ -151,6 +154,19 @@ static int run_vacuum(sqlite3 *db) {
   return code;
 }
 
+/* VACUUM writes a temporary copy and a journal, on the disk that production uses. */
+static int check_vacuum_space(const char *path, struct err *err) {
+  struct stat file;
+  struct statvfs fs;
+  if (stat(path, &file) < 0 || statvfs(path, &fs) < 0)
+    return err_errno(err, errno, "measuring %s", path);
+
+  uint64_t missing = snapshot_space_missing_mib(&fs, 2 * (uint64_t)file.st_size);
+  if (missing)
+    return err_set(err, ERR_NO_SPACE, "not enough disk space to vacuum %.150s: free at least %" PRIu64 " MiB on Docker's disk", path, missing);
+  return 0;
+}
+
 int sqlite_vacuum(const char *path, struct err *err) {
   int found = is_database(path);
   if (found < 0)
@@ -159,6 +175,8 @@ int sqlite_vacuum(const char *path, struct err *err) {
     return 0;
   if (!load_library())
     return err_set(err, ERR_UNPROCESSABLE, "%.150s is an SQLite database: install libsqlite3-0 on the node", path);
+  if (check_vacuum_space(path, err) < 0)
+    return -1;
 
   sqlite3 *db = NULL;
   int code = sqlite.open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL);

@@ -4,6 +4,8 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
@@ -57,9 +59,28 @@ static void a_database_that_cannot_be_vacuumed_fails(void **state) {
   folder_remove(root);
 }
 
+static void a_vacuum_that_would_fill_the_disk_is_refused(void **state) {
+  (void)state;
+  static const char header[4096] = "SQLite format 3";
+  char root[FOLDER_MAX];
+  folder_make(root);
+  folder_put(root, "app.db", header, sizeof header);
+
+  struct statvfs fs;
+  AUTO_FREE char *path = xasprintf("%s/app.db", root);
+  assert_int_equal(statvfs(root, &fs), 0);
+  assert_int_equal(truncate(path, (off_t)(fs.f_blocks * fs.f_frsize)), 0); /* sparse */
+
+  struct err err;
+  assert_int_equal(volume_scrub(root, &err), -1);
+  assert_int_equal(err.code, ERR_NO_SPACE);
+  folder_remove(root);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(only_rebuilt_files_remain),
+      cmocka_unit_test(a_vacuum_that_would_fill_the_disk_is_refused),
       cmocka_unit_test(a_database_that_cannot_be_vacuumed_fails),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-#include "orca-agent/snapshots/snapshot_space.h"
+#include "orca-agent/volumes/snapshot_space.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -26,11 +26,15 @@ static uint64_t reserved_inodes(const struct statvfs *fs) {
   return MIN(fs->f_files / 10, RESERVE_INODES_MAX);
 }
 
-int snapshot_space_check(const struct statvfs *fs, uint64_t bytes, struct err *err) {
+uint64_t snapshot_space_missing_mib(const struct statvfs *fs, uint64_t bytes) {
   uint64_t needed = bytes + reserved_bytes(fs);
-  if (free_bytes(fs) < needed)
-    return err_set(err, ERR_NO_SPACE, "not enough disk space for a snapshot: free at least %" PRIu64 " MiB on Docker's disk",
-                   ((needed - free_bytes(fs)) >> 20) + 1);
+  return free_bytes(fs) < needed ? ((needed - free_bytes(fs)) >> 20) + 1 : 0;
+}
+
+int snapshot_space_check(const struct statvfs *fs, uint64_t bytes, struct err *err) {
+  uint64_t missing = snapshot_space_missing_mib(fs, bytes);
+  if (missing)
+    return err_set(err, ERR_NO_SPACE, "not enough disk space for a snapshot: free at least %" PRIu64 " MiB on Docker's disk", missing);
 
   if (fs->f_favail < reserved_inodes(fs))
     return err_set(err, ERR_NO_SPACE, "not enough inodes for a snapshot: delete files on Docker's disk");

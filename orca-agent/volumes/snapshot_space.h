@@ -1,6 +1,6 @@
 /* How much of a disk snapshots may use. They leave a reserve for applications: a tenth of the disk, at most 20 GiB. Threads: any. */
-#ifndef ORCA_AGENT_SNAPSHOTS_SNAPSHOT_SPACE_H
-#define ORCA_AGENT_SNAPSHOTS_SNAPSHOT_SPACE_H
+#ifndef ORCA_AGENT_VOLUMES_SNAPSHOT_SPACE_H
+#define ORCA_AGENT_VOLUMES_SNAPSHOT_SPACE_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -8,6 +8,8 @@
 
 #include "common/err.h"
 
+/* Returns how much must be freed to write so many bytes without using the reserve, or 0. */
+uint64_t snapshot_space_missing_mib(const struct statvfs *fs, uint64_t bytes);
 /* Fails with ERR_NO_SPACE if writing so many bytes would use the reserve. */
 int snapshot_space_check(const struct statvfs *fs, uint64_t bytes, struct err *err);
 int snapshot_space_check_fd(int fd, uint64_t bytes, struct err *err);
