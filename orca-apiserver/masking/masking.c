@@ -56,6 +56,10 @@ static void add_steps(Model__Operation *operation, const struct masking_plan *pl
   operation_add_step(operation, MASKING_RESTORE, operation_project(operation));
 
   for (size_t i = 0; i < work->n_services; i++)
+    if (plan->must_stop[i])
+      operation_add_step(operation, MASKING_STOP, work->services[i]->name);
+
+  for (size_t i = 0; i < work->n_services; i++)
     if (work->services[i]->n_mask)
       operation_add_step(operation, MASKING_MASK, work->services[i]->name);
 

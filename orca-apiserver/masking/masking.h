@@ -2,7 +2,8 @@
  *
  *   phase     what happens
  *   restore   the sandbox starts production's revisions on the latest backups
- *   mask      each masking command runs once
+ *   stop      the applications that could write to the copied data stop
+ *   mask      each masking command runs once: in the container of a database server, or else in a one-off container
  *   sanitize  the other services stop. Each database then erases deleted rows, and gets the preview's passwords
  *   scrub     the databases stop, and the nodes scrub and flush the volumes. One transaction then gives them to the preview
  *   cleanup   after a failure or cancellation: the sandbox is deleted

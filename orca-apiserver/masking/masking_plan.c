@@ -126,10 +126,8 @@ static void list_service(const struct planner *p, const char *name) {
 
   service->name = xstrdup(name);
   PB_SET(service, timeout_ms, PB_GET(rules, mask_timeout_ms, MASK_TIMEOUT_MS));
-  for (size_t i = 0; i < rules->n_mask; i++) {
+  for (size_t i = 0; i < rules->n_mask; i++)
     append(&service->mask, &service->n_mask, xstrdup(rules->mask[i]));
-    spec_unescape_text(service->mask[i]);
-  }
 }
 
 /* ---- volumes ---- */
@@ -317,6 +315,20 @@ static int plan_volumes(const struct planner *p, struct err *err) {
   return 0;
 }
 
+static void note_server(void *uses_server, const struct dependency *dependency) {
+  *(bool *)uses_server |= dependency->revision && connection_engine(dependency->revision->spec);
+}
+
+/* Other applications, such as a message broker, stay available to the masking commands. */
+static bool must_stop(const struct planner *p, const Model__ServiceSpec *spec) {
+  if (spec->job || connection_engine(spec))
+    return false;
+
+  bool uses_server = false;
+  service_dependencies(&p->scope, spec, note_server, &uses_server);
+  return uses_server || rules_of(p, spec->name)->n_mask || first_copied_volume(p, spec);
+}
+
 int masking_plan_make(const struct api_cache *cache, const struct keyring *ring, const char *project, struct masking_plan *plan, struct err *err) {
   plan->work = pb_new(&model__masking_work__descriptor);
   plan->data = pb_new(&model__preview_data__descriptor);
@@ -340,6 +352,7 @@ int masking_plan_make(const struct api_cache *cache, const struct keyring *ring,
       return -1;
 
     entry->is_rewritten = is_copied && masking_database_volume(entry->revision->spec);
+    plan->must_stop[plan->work->n_services] = must_stop(&p, entry->revision->spec);
     list_service(&p, entry->revision->name);
   }
   return 0;

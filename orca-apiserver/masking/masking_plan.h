@@ -8,7 +8,8 @@
 
 struct masking_plan {
   struct sandbox_plan sandbox;
-  Model__MaskingWork *work; /* these two are owned */
+  bool must_stop[SANDBOX_SERVICES_MAX]; /* for each of its entries: it could write to the copied data during masking */
+  Model__MaskingWork *work;             /* these two are owned */
   Model__PreviewData *data;
 };
 

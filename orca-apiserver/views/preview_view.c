@@ -64,7 +64,7 @@ static const char *masking_progress(const struct api_cache *cache, const Model__
   if (!operation || operation->failing || operation->cancel_requested || operation->ended_ms)
     return "deleting the copy of the data";
 
-  if (strcmp(PB_STR(operation->phase), MASKING_MASK) == 0)
+  if (strcmp(PB_STR(operation->phase), MASKING_STOP) == 0 || strcmp(PB_STR(operation->phase), MASKING_MASK) == 0)
     return "masking the data";
   if (strcmp(PB_STR(operation->phase), MASKING_RESTORE) != 0)
     return "erasing the original values from logs and free space";

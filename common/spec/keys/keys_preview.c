@@ -17,7 +17,8 @@ static const struct spec_key preview_keys[] = {
      .help = "External production servers that this service may reach in a preview: hostnames, IPv4 addresses or ranges, with an optional port."},
     {KEY("mask", REACH_NOTHING), .kind = SPEC_STRINGS, .level = FEATURE_LEVEL_CHECKPOINTS, .check = spec_check_nonempty, .otherwise = "(none)",
      .help = "Command that anonymizes the copy of production's data for `orcactl preview create --with-data`. It runs in an isolated copy of "
-             "production's container, not in a shell. The preview gets this service's writable volumes and the data of its databases."},
+             "production's container while the application is stopped, not in a shell. The preview gets this service's writable volumes and the data "
+             "of its databases."},
     {KEY("mask_timeout", REACH_NOTHING), .kind = SPEC_DURATION, .field = "mask_timeout_ms", .min = 1000, .max = MS_MAX,
      .level = FEATURE_LEVEL_CHECKPOINTS, .otherwise = "(1h)", .help = "Timeout of `mask`."},
     {KEY("empty_volumes", REACH_NOTHING), .kind = SPEC_STRINGS, .flags = SPEC_NO_REFS, .level = FEATURE_LEVEL_CHECKPOINTS,

@@ -4,18 +4,22 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/spec/engines/connection.h"
+#include "common/spec/spec.h"
 #include "orca-apiserver/access/quoted_output.h"
 #include "orca-apiserver/controllers/operations/database_phases.h"
 #include "orca-apiserver/masking/hand_over.h"
+#include "orca-apiserver/masking/mask_container.h"
 #include "orca-apiserver/masking/masking.h"
 #include "orca-apiserver/masking/masking_plan.h"
 #include "orca-apiserver/masking/preview_passwords.h"
 #include "orca-apiserver/sandboxes/sandbox.h"
+#include "orca-apiserver/state/job_runs.h"
 #include "orca-apiserver/state/operations/preview_remains.h"
 
 #define SANDBOX(phase) MODEL__SANDBOX_PHASE__SANDBOX_##phase
 #define SANITIZE_TIMEOUT_MS (INT64_C(6) * 3600 * 1000)
-#define CLEANUP_WAIT_MS 120000 /* the removal continues without the operation */
+#define CLEANUP_WAIT_MS 120000  /* the removal continues without the operation */
+#define START_TIMEOUT_MS 300000 /* of a one-off container */
 #define OUTPUT_BYTES 4096u
 #define TRY_AGAIN "remove the preview and create it again"
 
@@ -69,6 +73,10 @@ static bool is_database(const struct masking *m, const Model__MaskedService *ser
   return operation_find_step(m->operation, MASKING_SANITIZE, service->name) != NULL;
 }
 
+static bool stops_before_masking(const struct masking *m, const Model__MaskedService *service) {
+  return operation_find_step(m->operation, MASKING_STOP, service->name) != NULL;
+}
+
 static void record_container(const struct masking *m, Model__MaskedService *service) {
   const Model__Instance *instance = running_instance(m, service->name);
   if (!instance)
@@ -84,7 +92,7 @@ static bool has_same_container(const struct masking *m, const Model__MaskedServi
   const Model__Service *record = api_cache_service(m->cache, m->project->name, service->name, NULL);
   const Model__Instance *instance = running_instance(m, service->name);
   if (!instance)
-    return record && record->stopped && !phase_is(m->round, MASKING_MASK);
+    return record && record->stopped && !phase_is(m->round, MASKING_STOP) && !phase_is(m->round, MASKING_MASK);
 
   const Model__InstanceStatus *status = api_cache_instance_status(m->cache, instance);
   return strcmp(PB_STR(status->container_id), PB_STR(service->container_id)) == 0 && status->started_ms == service->started_ms &&
@@ -115,7 +123,7 @@ static int check_uninterrupted(const struct masking *m, struct err *err) {
 
   for (size_t i = 0; i < m->work->n_services; i++) {
     const Model__MaskedService *service = m->work->services[i];
-    if ((service->n_mask || is_database(m, service)) && !has_same_container(m, service))
+    if ((service->n_mask || is_database(m, service)) && !stops_before_masking(m, service) && !has_same_container(m, service))
       return err_set(err, ERR_UNAVAILABLE, "the container of %s exited or restarted", service->name);
   }
 
@@ -128,25 +136,28 @@ static int check_uninterrupted(const struct masking *m, struct err *err) {
   return 0;
 }
 
-/* Returns whether their containers are gone. */
+/* Returns whether its containers are gone. */
+static bool stop_service(const struct masking *m, const char *name) {
+  uint64_t mod;
+  const Model__Service *service = api_cache_service(m->cache, m->project->name, name, &mod);
+  if (!service)
+    return true;
+  if (service->stopped)
+    return !api_records_of(m->cache, API_INSTANCES, service->project, service->name).count;
+
+  Model__Service stopped = *service;
+  PB_SET(&stopped, stopped, true);
+  PB_SET(&stopped, updated_ms, m->round->now_ms);
+  api_put_service(m->round->txn, mod, &stopped);
+  return false;
+}
+
 static bool stop_services(const struct masking *m, bool with_databases) {
   bool gone = true;
 
-  for (size_t i = 0; i < m->work->n_services; i++) {
-    uint64_t mod;
-    const Model__Service *service = api_cache_service(m->cache, m->project->name, m->work->services[i]->name, &mod);
-    if (!service || (!with_databases && is_database(m, m->work->services[i])))
-      continue;
-
-    gone &= service->stopped && !api_records_of(m->cache, API_INSTANCES, service->project, service->name).count;
-    if (service->stopped)
-      continue;
-
-    Model__Service stopped = *service;
-    PB_SET(&stopped, stopped, true);
-    PB_SET(&stopped, updated_ms, m->round->now_ms);
-    api_put_service(m->round->txn, mod, &stopped);
-  }
+  for (size_t i = 0; i < m->work->n_services; i++)
+    if (with_databases || !is_database(m, m->work->services[i]))
+      gone &= stop_service(m, m->work->services[i]->name);
   return gone;
 }
 
@@ -170,6 +181,47 @@ static void run_command(const struct masking *m, Model__OperationStep *step, str
     fail_step(m, step, error, task.log);
   else
     fail_step(m, step, error, strcmp(task.error, what) == 0 ? "" : task.error);
+}
+
+static void mask_in_server(const struct masking *m, Model__OperationStep *step, const Model__MaskedService *service, const char *what) {
+  char **argv = xcalloc(service->n_mask + 1, sizeof *argv);
+  for (size_t i = 0; i < service->n_mask; i++) {
+    argv[i] = xstrdup(service->mask[i]);
+    spec_unescape_text(argv[i]);
+  }
+
+  run_command(m, step, &(struct instance_command){.argv = argv, .argc = service->n_mask, .timeout_ms = (int64_t)service->timeout_ms}, what);
+  free_strings(argv, service->n_mask);
+}
+
+static void mask_in_container(const struct masking *m, Model__OperationStep *step, size_t index, const char *what) {
+  const struct mask_container container = {m->cache, m->operation, index};
+  struct err err;
+  if (!step->has_started_ms) {
+    PB_SET(step, started_ms, m->round->now_ms);
+    operation_set_step(step, OPERATION(RUNNING), "running %s", what);
+
+    AUTO_FREE char *error = xasprintf("%s could not be started", what);
+    if (mask_container_start(&container, m->round->now_ms, m->round->txn, &err) < 0)
+      fail_step(m, step, error, err.msg);
+    return;
+  }
+
+  const Model__JobRun *run = mask_container_run(&container);
+  if (run && run->state == MODEL__RUN_STATE__RUN_SUCCEEDED) {
+    operation_set_step(step, OPERATION(SUCCEEDED), "done");
+    return;
+  }
+
+  bool is_pending = !run || run->state == MODEL__RUN_STATE__RUN_PENDING;
+  bool has_failed = is_pending ? m->round->now_ms - step->started_ms > START_TIMEOUT_MS : api_run_is_final(m->cache, run);
+  if (!has_failed)
+    return;
+
+  /* The reason may quote Docker, and so the data. */
+  AUTO_FREE char *error = xasprintf("%s %s", what, is_pending ? "could not be started" : "failed");
+  AUTO_FREE char *output = run ? xasprintf("%.*s%s", (int)run->last_lines.len, PB_STR((char *)run->last_lines.data), PB_STR(run->reason)) : NULL;
+  fail_step(m, step, error, PB_STR(output));
 }
 
 /* A database without a readiness probe counts as ready during its crash recovery. The step's items are the databases that have responded. */
@@ -216,7 +268,20 @@ static void restore(const struct masking *m) {
     record_volume(m, m->work->volumes[i]);
 
   operation_set_step(step, OPERATION(SUCCEEDED), "done");
-  enter(m, MASKING_MASK);
+  enter(m, MASKING_STOP);
+}
+
+static void stop_applications(const struct masking *m) {
+  for (size_t i = 0; i < m->work->n_services; i++) {
+    Model__OperationStep *step = operation_find_step(m->operation, MASKING_STOP, m->work->services[i]->name);
+    if (step && stop_service(m, step->subject))
+      operation_set_step(step, OPERATION(SUCCEEDED), "done");
+    else if (step)
+      operation_set_step(step, OPERATION(RUNNING), "stopping the application");
+  }
+
+  if (!current_step(m))
+    enter(m, MASKING_MASK);
 }
 
 static void mask(const struct masking *m) {
@@ -227,8 +292,10 @@ static void mask(const struct masking *m) {
       continue;
 
     AUTO_FREE char *what = xasprintf("the masking command of %s", service->name);
-    run_command(m, step, &(struct instance_command){.argv = service->mask, .argc = service->n_mask, .timeout_ms = (int64_t)service->timeout_ms},
-                what);
+    if (stops_before_masking(m, service))
+      mask_in_container(m, step, i, what);
+    else
+      mask_in_server(m, step, service, what);
     return;
   }
   enter(m, MASKING_SANITIZE);
@@ -324,6 +391,8 @@ static void advance_phase(const struct masking *m) {
     restore(m);
   else if (check_uninterrupted(m, &err) < 0)
     operation_fail(m->operation, "masking was interrupted, because %s: " TRY_AGAIN, err.msg);
+  else if (phase_is(m->round, MASKING_STOP))
+    stop_applications(m);
   else if (phase_is(m->round, MASKING_MASK))
     mask(m);
   else if (phase_is(m->round, MASKING_SANITIZE))

@@ -3,6 +3,7 @@
 #define ORCA_APISERVER_STATE_OPERATIONS_MASKING_PHASES_H
 
 #define MASKING_RESTORE "restore"
+#define MASKING_STOP "stop"
 #define MASKING_MASK "mask"
 #define MASKING_SANITIZE "sanitize"
 #define MASKING_SCRUB "scrub"

@@ -142,6 +142,21 @@ def test_a_failed_mask_deletes_the_copy_and_starts_nothing(cluster):
     assert PRIVATE not in c.log("apiserver") + c.log("agent")
 
 
+def test_the_application_cannot_write_the_original_data_back(cluster):
+    c = cluster
+    cache = f"[ -e /data/email ] || echo {PRIVATE} >/data/email; M=$(cat /data/email); save() {{ echo $M >/data/email; }}; trap 'save; exit' TERM; "
+    command = json.dumps(["sh", "-c", cache + "while :; do save; sleep 0.1; done"])
+    app = f'[[service]]\nname = "app"\nimage = "{Database(c, "sqlite", "db").image}"\ncommand = {command}\nvolumes = ["data:/data"]\n{FAST_DEPLOY}'
+    deploy(c, app + PROBE + rules("echo ${UNSET:-masked} >/data/email; sleep 1"))
+    c.ctl("backup", "create", "shop/app", timeout=200)
+    production = volumes(c)
+
+    create(c)
+
+    assert files_with(PRIVATE, volumes(c) - production) == []
+    wait_for(lambda: files_with("masked", volumes(c) - production), 20)
+
+
 @pytest.mark.long
 def test_a_new_mask_does_not_run_on_an_older_backup(cluster):
     db = deploy_sqlite(cluster, f'sqlite3 /data/app.db "{MASK}"')
@@ -154,19 +169,27 @@ def test_a_new_mask_does_not_run_on_an_older_backup(cluster):
 
 
 @pytest.mark.long
-def test_an_interrupted_mask_is_no_success(cluster):
+@pytest.mark.parametrize("engine", ["sqlite", "redis"])
+def test_an_interrupted_mask_is_no_success(cluster, engine):
+    """A database server's command runs in its container. Any other has its own, which outlasts a restart of the agent."""
     def restart(daemon):
         c.kill(daemon)
         c.wait_healthy(60)
 
     c = cluster
-    deploy_sqlite(c, "trap 'exit 0' TERM HUP; sleep 600 & wait")
+    db = Database(c, engine, "db")
+    deploy(c, WEB + db.service() + PROBE + rules("trap 'exit 0' TERM HUP; sleep 600 & wait"))
+    db.wait()
+    db.query(FILL if engine == "sqlite" else KEYS[0])
+    db.back_up()
+
     production = volumes(c)
     for reason, interrupt in [
         ("", None),
         ("mask", lambda: docker("kill", sandbox_containers(c)[0]["Id"])),
         ("interrupted", lambda: restart("apiserver")),
-        ("interrupted", lambda: restart("agent")),
+        ("mask", lambda: docker("stop", sandbox_containers(c)[0]["Id"])),
+        ("interrupted", lambda: restart("agent")) if engine == "redis" else ("", None),
         ("cancelled", lambda: c.ctl("operations", "cancel", preview(c)["data"]["operation"], "--yes")),
         ("disabled", lambda: c.ctl("preview", "data", "off", "-p", "shop")),
     ]:

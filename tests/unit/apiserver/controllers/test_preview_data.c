@@ -5,6 +5,7 @@
 #include "common/json.h"
 #include "common/spec/feature_level.h"
 #include "common/spec/pairs.h"
+#include "common/spec/spec_table.h"
 #include "orca-apiserver/controllers/operations/operation_kind.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/masking/masking.h"
@@ -252,8 +253,8 @@ static const Model__VolumeRecord *sandbox_volume(const struct world *w) {
 }
 
 /* The restore has left an old copy. */
-static void start_masking(struct world *w) {
-  create(w, FILES MASK);
+static void start_sandbox(struct world *w, const char *services) {
+  create(w, services);
   const Model__Project *project = sandbox_get(&w->api.cache, operation(w)->masking->sandbox);
   put_service(w, project->name, "db", 1, 1);
   put_instance(w, project->name, "db", 1, 1, "n1", MODEL__DESIRED__DESIRED_RUN);
@@ -276,21 +277,60 @@ static void start_masking(struct world *w) {
   sandbox_put(&w->api.cache, project, &running, txn);
   commit(w, txn);
 
+  spec_repeated_add(&operation(w)->steps[0]->base, "items", xstrdup("db")); /* if it is a database, it accepts connections */
   run_round(w, false);
-  assert_string_equal(operation(w)->phase, MASKING_MASK);
+  assert_string_equal(operation(w)->phase, MASKING_STOP);
 }
 
-static void start_scrub(struct world *w) {
-  start_masking(w);
-  operation_set_step(operation_find_step(operation(w), MASKING_MASK, "db"), OPERATION(SUCCEEDED), "done");
-  for (int i = 0; i < 4; i++)
+static void start_masking(struct world *w) {
+  start_sandbox(w, FILES MASK);
+  for (int i = 0; i < 3; i++)
     run_round(w, false);
-  assert_false(sandbox_volume(w)->scrub_ms);
+  assert_string_equal(operation(w)->phase, MASKING_STOP);
 
   char key[KEY_MAX];
   key_numbered(key, KEY_INSTANCES, operation(w)->masking->sandbox, "db", 1);
   api_cache_del(&w->api.cache, key);
   run_round(w, false);
+  assert_string_equal(operation(w)->phase, MASKING_MASK);
+}
+
+static void only_possible_writers_stop_before_masking(void **state) {
+  struct world *w = *state;
+  create(w, SERVICE("db", "postgres:17") "volumes = ['data:/var/lib/postgresql/data']\n" //
+         SERVICE("broker", "app:1") "volumes = ['queues:/queues']\n"                     //
+         SERVICE("api", "app:1") "depends_on = ['db']\n"                                 //
+         SERVICE("scaler", "app:1") "volumes = ['uploads:/a']\n"                         //
+         SERVICE("web", "app:1") "volumes = ['uploads:/a']\ndepends_on = ['db', 'broker', 'api', 'scaler']\n" MASK);
+
+  assert_true(operation_find_step(operation(w), MASKING_STOP, "web") && operation_find_step(operation(w), MASKING_STOP, "api"));
+  assert_non_null(operation_find_step(operation(w), MASKING_STOP, "scaler"));
+  assert_false(operation_find_step(operation(w), MASKING_STOP, "db") || operation_find_step(operation(w), MASKING_STOP, "broker"));
+}
+
+static void an_application_is_masked_in_an_isolated_container(void **state) {
+  struct world *w = *state;
+  start_masking(w);
+  run_round(w, false);
+  run_round(w, false);
+
+  struct api_records jobs = api_records_of_project(&w->api.cache, API_JOBS, operation(w)->masking->sandbox);
+  assert_int_equal(jobs.count, 1);
+  const Model__Job *job = api_next(&jobs);
+  const Model__ServiceSpec *spec = sandbox_spec_of(&w->api.cache, job->project, job->name);
+  assert_string_equal(spec->entrypoint[0], "mask");
+  assert_true(spec->egress && !spec->volumes[0]->read_only && !spec->job->reschedule && !spec->job->retries);
+
+  operation_find_step(operation(w), MASKING_MASK, "db")->started_ms -= HOUR;
+  run_round(w, false);
+  assert_non_null(strstr(operation(w)->error, "could not be started"));
+}
+
+static void start_scrub(struct world *w) {
+  start_masking(w);
+  operation_set_step(operation_find_step(operation(w), MASKING_MASK, "db"), OPERATION(SUCCEEDED), "done");
+  for (int i = 0; i < 3; i++)
+    run_round(w, false);
   assert_true(sandbox_volume(w)->scrub_ms);
 }
 
@@ -346,9 +386,9 @@ static void a_new_leader_does_not_repeat_a_mask(void **state) {
   assert_non_null(strstr(operation(*state)->error, "leading master"));
 }
 
-static void a_restarted_container_fails(void **state) {
+static void a_restarted_database_fails(void **state) {
   struct world *w = *state;
-  start_masking(w);
+  start_sandbox(w, SERVICE("db", "app:1") "volumes = ['data:/data']\nbackup.engine = 'redis'\n" MASK);
 
   char key[KEY_MAX];
   key_numbered(key, KEY_INSTANCE_STATUS, operation(w)->masking->sandbox, "db", 1);
@@ -439,7 +479,9 @@ int main(void) {
       cmocka_unit_test_setup_teardown(the_preview_gets_only_the_scrubbed_copy, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_reboot_before_the_flush_fails, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_new_leader_does_not_repeat_a_mask, setup, world_teardown),
-      cmocka_unit_test_setup_teardown(a_restarted_container_fails, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_restarted_database_fails, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(only_possible_writers_stop_before_masking, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(an_application_is_masked_in_an_isolated_container, setup, world_teardown),
       cmocka_unit_test_setup_teardown(an_expired_preview_gets_nothing, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_lost_node_is_reported_at_once, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_failed_release_command_refers_to_its_log, setup, world_teardown),
