@@ -9,7 +9,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "orca-agent/volumes/snapshot_space.h"
+#include "orca-agent/snapshot_space.h"
 
 #define SEGMENT ((off_t)8 << 20)  /* a thread's unit of work */
 #define CHUNK ((size_t)128 << 10) /* read at once; two of them fit into the processor's cache */

@@ -17,7 +17,7 @@
 #include "orca-agent/snapshots/mirror_content.h"
 #include "orca-agent/snapshots/mirror_index.h"
 #include "orca-agent/snapshots/mirror_metadata.h"
-#include "orca-agent/volumes/snapshot_space.h"
+#include "orca-agent/snapshot_space.h"
 #include "orca-agent/volumes/change_scan.h"
 
 #define DEPTH_MAX 400u                /* each level holds two descriptors */

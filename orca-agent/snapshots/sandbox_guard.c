@@ -10,7 +10,7 @@
 #include "common/spec/sandbox_name.h"
 #include "common/spec/volume_tool_words.h"
 #include "orca-agent/node/node_checks.h"
-#include "orca-agent/volumes/snapshot_space.h"
+#include "orca-agent/snapshot_space.h"
 #include "orca-agent/tools/tool_run.h"
 
 #define DISKS 3u

@@ -8,7 +8,7 @@
 #include "common/json.h"
 #include "common/spec/volume_tool_words.h"
 #include "orca-agent/exec/exec_command.h"
-#include "orca-agent/volumes/snapshot_space.h"
+#include "orca-agent/snapshot_space.h"
 #include "orca-agent/snapshots/snapshot_tool.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/volume_pause.h"

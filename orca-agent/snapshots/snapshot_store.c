@@ -9,7 +9,7 @@
 #include "common/log.h"
 #include "orca-agent/docker/docker_parse.h"
 #include "orca-agent/node/node_checks.h"
-#include "orca-agent/volumes/snapshot_space.h"
+#include "orca-agent/snapshot_space.h"
 
 #define LABEL_OWNER "orca.snapshot" /* PROJECT/SERVICE */
 #define EVERY NS_PER_SEC

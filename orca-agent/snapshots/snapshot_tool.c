@@ -13,7 +13,7 @@
 #include "common/file.h"
 #include "common/loop.h"
 #include "orca-agent/snapshots/mirror_tree.h"
-#include "orca-agent/volumes/snapshot_space.h"
+#include "orca-agent/snapshot_space.h"
 #include "orca-agent/volumes/change_scan.h"
 
 #define PASSES_MAX 4u

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 
 #include "common/cleanup.h"
-#include "orca-agent/volumes/snapshot_space.h"
+#include "orca-agent/snapshot_space.h"
 
 #define MAGIC "SQLite format 3"
 #define MESSAGE_MAX 160

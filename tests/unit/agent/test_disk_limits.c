@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "orca-agent/node/node_checks.h"
-#include "orca-agent/volumes/snapshot_space.h"
+#include "orca-agent/snapshot_space.h"
 
 static void a_full_disk(void **state) {
   (void)state;

@@ -1,6 +1,6 @@
 /* How much of a disk snapshots may use. They leave a reserve for applications: a tenth of the disk, at most 20 GiB. Threads: any. */
-#ifndef ORCA_AGENT_VOLUMES_SNAPSHOT_SPACE_H
-#define ORCA_AGENT_VOLUMES_SNAPSHOT_SPACE_H
+#ifndef ORCA_AGENT_SNAPSHOT_SPACE_H
+#define ORCA_AGENT_SNAPSHOT_SPACE_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-#include "orca-agent/volumes/snapshot_space.h"
+#include "orca-agent/snapshot_space.h"
 
 #include <errno.h>
 #include <inttypes.h>
