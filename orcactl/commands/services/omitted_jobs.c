@@ -8,6 +8,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/rollout/awaited_jobs.h"
+#include "common/spec/rules/spec_files.h"
 #include "orcactl/commands/services/deploy_build.h"
 #include "orcactl/core/api.h"
 #include "orcactl/infra/infra.h"
@@ -190,12 +191,21 @@ static int compare_jobs(struct ctl *ctl, struct check *check, const json_t *own_
 
 /* ---- the warnings ---- */
 
+/* Only a deploy of the job compares such a directory with the node's copy. */
+static bool has_uploaded_directory(const struct check *check, size_t i) {
+  const Model__ServiceSpec *spec = check->extended.services[i];
+  for (size_t n = 0; n < spec->n_volumes; n++)
+    if (spec_seed_is_streamed(spec->volumes[n]))
+      return true;
+  return false;
+}
+
 static void add_remedy(const struct ctl *ctl, const struct check *check, bool lists_all, struct buf *text) {
   buf_printf(text, "to %s, run `orcactl deploy", ctl->argc ? "include it" : "deploy it first");
   for (int i = 0; i < ctl->argc; i++)
     buf_printf(text, " %s", ctl->argv[i]);
   for (size_t i = 0; i < check->job_count; i++)
-    if (lists_all || check->jobs[i].has_to_run)
+    if (lists_all || check->jobs[i].has_to_run || has_uploaded_directory(check, i))
       buf_printf(text, " %s", check->jobs[i].id);
 
   bool has_options = ctl->given_count || ctl->context_name || ctl->dir;
@@ -214,6 +224,9 @@ static void print_warnings(const struct ctl *ctl, const struct check *check, con
     else if (failure)
       view_say(stderr, "warning: job %s may have to run before %s/%s, but this deploy omits it, and checking it failed (%s): %s", job->id, project,
                name, failure, buf_str(&remedy));
+    else if (has_uploaded_directory(check, (size_t)(job - check->jobs)))
+      view_say(stderr, "warning: job %s has to run before %s/%s if its mounted directory has changed, but this deploy omits it: %s", job->id, project,
+               name, buf_str(&remedy));
   }
 }
 

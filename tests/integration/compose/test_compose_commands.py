@@ -133,6 +133,18 @@ def test_an_omitted_job_is_compared_with_its_build_context(c, tmp_path):
     assert "job built/migrate has to run before built/web" in project.ctl("plan", "web")
 
 
+@pytest.mark.long
+def test_an_omitted_job_with_an_uploaded_directory_is_reported(c, tmp_path):
+    project = Project(c, tmp_path / "uploaded", migrate=box("true", volumes=["./db:/migrations"]) | {"x-orca": {}},
+                      web=box(depends_on={"migrate": {"condition": "service_completed_successfully"}}))
+    (project.directory / "db").mkdir()
+    (project.directory / "db/1.sql").write_text("select 1;")
+    project.ctl("deploy")
+
+    (project.directory / "db/2.sql").write_text("select 2;")
+    assert "job uploaded/migrate has to run before uploaded/web" in project.ctl("plan", "web")
+
+
 def test_a_fault_in_an_omitted_job_does_not_fail_the_deploy(c):
     def write(project, text):
         (c.infra / "services" / project).mkdir(parents=True, exist_ok=True)
