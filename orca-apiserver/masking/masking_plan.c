@@ -8,6 +8,7 @@
 #include "common/spec/postgres_version.h"
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
+#include "common/string_match.h"
 #include "orca-apiserver/deploy/previews/preview_files.h"
 #include "orca-apiserver/deploy/previews/preview_spec.h"
 #include "orca-apiserver/deploy/origins/reverted_masking.h"
@@ -84,6 +85,10 @@ static int check_rules(const struct planner *p, const Model__ServiceSpec *spec, 
   bool can_run = !spec->job && spec->runtime != MODEL__RUNTIME__RUNTIME_WASM && dependency_scope_get(&p->scope, spec->name);
   if (rules->n_mask && !can_run)
     return err_set(err, ERR_UNPROCESSABLE, "%s cannot run a masking command: move `mask` to a service that runs a container", spec->name);
+  if (rules->n_mask && spec->identity && !connection_engine(spec))
+    return err_set(err, ERR_UNPROCESSABLE,
+                   "%s has `identity`, so it can run a masking command only as a database: set `engine` in [service.backup], or remove `mask`",
+                   spec->name);
   return check_bind_mounts(spec, err);
 }
 
@@ -319,14 +324,27 @@ static void note_server(void *uses_server, const struct dependency *dependency) 
   *(bool *)uses_server |= dependency->revision && connection_engine(dependency->revision->spec);
 }
 
+/* It writes nothing of its own. */
+static bool is_connection_pooler(const Model__ServiceSpec *spec) {
+  static const char *const names[] = {"pgbouncer", "pgcat", "pgpool", "proxysql", "maxscale", "haproxy"};
+  const char *slash = strrchr(PB_STR(spec->image), '/'), *name = slash ? slash + 1 : PB_STR(spec->image);
+
+  for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    if (strcspn(name, ":@") == strlen(names[i]) && starts_with(name, names[i]))
+      return true;
+  return false;
+}
+
 /* Other applications, such as a message broker, stay available to the masking commands. */
 static bool must_stop(const struct planner *p, const Model__ServiceSpec *spec) {
   if (spec->job || connection_engine(spec))
     return false;
+  if (rules_of(p, spec->name)->n_mask || first_copied_volume(p, spec))
+    return true;
 
   bool uses_server = false;
   service_dependencies(&p->scope, spec, note_server, &uses_server);
-  return uses_server || rules_of(p, spec->name)->n_mask || first_copied_volume(p, spec);
+  return uses_server && !is_connection_pooler(spec);
 }
 
 int masking_plan_make(const struct api_cache *cache, const struct keyring *ring, const char *project, struct masking_plan *plan, struct err *err) {

@@ -220,7 +220,7 @@ static void mask_in_container(const struct masking *m, Model__OperationStep *ste
 
   /* The reason may quote Docker, and so the data. */
   AUTO_FREE char *error = xasprintf("%s %s", what, is_pending ? "could not be started" : "failed");
-  AUTO_FREE char *output = run ? xasprintf("%.*s%s", (int)run->last_lines.len, PB_STR((char *)run->last_lines.data), PB_STR(run->reason)) : NULL;
+  AUTO_FREE char *output = run ? xasprintf("%.*s\n%s", (int)run->last_lines.len, PB_STR((char *)run->last_lines.data), PB_STR(run->reason)) : NULL;
   fail_step(m, step, error, PB_STR(output));
 }
 

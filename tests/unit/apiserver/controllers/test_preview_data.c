@@ -113,6 +113,7 @@ static void unsafe_requests_are_refused(void **state) {
   expect_refusal(w, FILES "backup = { pre_hook = ['dump'] }\n" MASK, WISH "}", 422, "unmasked dump");
   expect_refusal(w, HOOK("/data/dumps/all"), WISH "}", 422, "unmasked dump");
   expect_refusal(w, SERVICE("db", "custom:1") "volumes = ['data:/var/lib/mysql']\n" MASK, WISH "}", 422, "set `engine`");
+  expect_refusal(w, FILES "identity = true\n" MASK, WISH "}", 422, "only as a database");
 
   report_node(w, FEATURE_LEVEL_TEAMS, "first", NULL);
   expect_refusal(w, FILES MASK, WISH "}", 409, "earlier release");
@@ -300,12 +301,14 @@ static void only_possible_writers_stop_before_masking(void **state) {
   create(w, SERVICE("db", "postgres:17") "volumes = ['data:/var/lib/postgresql/data']\n" //
          SERVICE("broker", "app:1") "volumes = ['queues:/queues']\n"                     //
          SERVICE("api", "app:1") "depends_on = ['db']\n"                                 //
+         SERVICE("pool", "edoburu/pgbouncer:1") "depends_on = ['db']\n"                  //
          SERVICE("scaler", "app:1") "volumes = ['uploads:/a']\n"                         //
-         SERVICE("web", "app:1") "volumes = ['uploads:/a']\ndepends_on = ['db', 'broker', 'api', 'scaler']\n" MASK);
+         SERVICE("web", "app:1") "volumes = ['uploads:/a']\ndepends_on = ['db', 'broker', 'api', 'pool', 'scaler']\n" MASK);
 
   assert_true(operation_find_step(operation(w), MASKING_STOP, "web") && operation_find_step(operation(w), MASKING_STOP, "api"));
   assert_non_null(operation_find_step(operation(w), MASKING_STOP, "scaler"));
   assert_false(operation_find_step(operation(w), MASKING_STOP, "db") || operation_find_step(operation(w), MASKING_STOP, "broker"));
+  assert_null(operation_find_step(operation(w), MASKING_STOP, "pool"));
 }
 
 static void an_application_is_masked_in_an_isolated_container(void **state) {
