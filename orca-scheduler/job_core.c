@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "common/text_elide.h"
+#include "common/spec/job_outcome.h"
 
-#define MAY_HAVE_COMPLETED "the run may have completed, so check its effects before you run it again"
 #define WAS_INTERRUPTED "an earlier attempt was interrupted: check that it left no half-finished work"
 #define AWAITS_NODE "its node cannot be reached: waiting for the result, because the run may have completed"
 
@@ -209,7 +209,7 @@ static void update_run(struct step *s, struct job_run *run) {
       return;
     }
     if (i->exit_unknown) {
-      set_reason(run, "the container no longer exists: " MAY_HAVE_COMPLETED);
+      set_reason(run, "the container no longer exists: " JOB_MAY_HAVE_COMPLETED);
       attempt_vanished(s, run);
       return;
     }
@@ -220,7 +220,7 @@ static void update_run(struct step *s, struct job_run *run) {
     attempt_failed(s, run, false);
   } else if (i->lost || i->ended) {
     const char *cause = i->ended ? "its node rebooted, Docker restarted or its container was stopped" : "its node cannot be reached";
-    set_reason(run, "%s: " MAY_HAVE_COMPLETED, cause);
+    set_reason(run, "%s: " JOB_MAY_HAVE_COMPLETED, cause);
     attempt_interrupted(s, run);
   } else if (i->cannot_start && i->tries >= JOB_CANNOT_START) {
     set_reason(run, "cannot be started: %s", i->detail ? i->detail : "");

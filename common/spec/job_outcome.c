@@ -27,7 +27,7 @@ const char *job_outcome_reason(const Model__Job *job, const Model__JobRun *newes
 }
 
 int job_reason_cause_length(const char *reason) {
-  const char *advice = strstr(reason, ": the run may have completed, so check its effects");
+  const char *advice = strstr(reason, ": " JOB_MAY_HAVE_COMPLETED);
   return (int)(advice ? (size_t)(advice - reason) : strlen(reason));
 }
 

@@ -6,6 +6,8 @@
 
 #include "proto/model.pb-c.h"
 
+#define JOB_MAY_HAVE_COMPLETED "the run may have completed, so check its effects before you run it again"
+
 enum job_outcome {
   JOB_OUTCOME_OPEN,      /* a run is still to come, or to end */
   JOB_OUTCOME_SUCCEEDED, /* a run of its current revision has, whatever later ones did */

@@ -41,7 +41,7 @@ const Model__Checkpoint *rollback_choose_checkpoint(const struct api_cache *cach
   if (problem) {
     err_set(err, ERR_CONFLICT,
             "%s/%s has no default checkpoint, because %s: add --checkpoint %s for the data from before the last deploy, or --checkpoint %s for "
-            "the older data from before that",
+            "the data from before the earlier, incomplete deploy",
             project, name, problem, latest->id, latest->follows);
     return NULL;
   }
