@@ -250,9 +250,65 @@ await_rewrite() {
   while cli info persistence | grep -qE '^(aof_rewrite_in_progress|aof_rewrite_scheduled|rdb_bgsave_in_progress):1'; do sleep 0.1; done
 }
 
+# A stream only flags its deleted entries, and an RDB file keeps them. This recreates each stream with its IDs, groups and pending entries.
+rebuild_streams_script="
+local function fields(list)
+  local map = {}
+  for i = 1, #list, 2 do map[list[i]] = list[i + 1] end
+  return map
+end
+
+local function rebuild(key)
+  local last = fields(redis.call('xinfo', 'stream', key))['last-generated-id']
+  if last == '0-0' then return end
+
+  local entries, ttl, groups = redis.call('xrange', key, '-', '+'), redis.call('pttl', key), redis.call('xinfo', 'groups', key)
+  for i, group in ipairs(groups) do
+    groups[i] = fields(group)
+    groups[i].claims = redis.call('xpending', key, groups[i].name, '-', '+', groups[i].pending)
+  end
+
+  redis.call('del', key)
+  if #entries == 0 then redis.call('xadd', key, 'maxlen', 0, last, 'empty', '') end
+  for _, entry in ipairs(entries) do redis.call('xadd', key, entry[1], unpack(entry[2])) end
+  redis.call('xsetid', key, last)
+  if ttl > 0 then redis.call('pexpire', key, ttl) end
+
+  for _, group in ipairs(groups) do
+    redis.call('xgroup', 'create', key, group.name, group['last-delivered-id'])
+    for _, claim in ipairs(group.claims) do
+      redis.call('xclaim', key, group.name, claim[2], 0, claim[1], 'retrycount', claim[4], 'force', 'justid')
+    end
+  end
+end
+
+local cursor = '0'
+repeat
+  local page = redis.call('scan', cursor, 'count', 1000)
+  cursor = page[1]
+  for _, key in ipairs(page[2]) do
+    if redis.call('type', key).ok == 'stream' then rebuild(key) end
+  end
+until cursor == '0'
+return 'OK'"
+
+rebuild_streams() {
+  keyspace=$(cli info keyspace)
+  case $keyspace in '# Keyspace'*) ;; *) fail "the server refused INFO: $keyspace" ;; esac
+
+  for number in $(printf '%s\n' "$keyspace" | sed -n 's/^db\([0-9]*\):.*/\1/p'); do
+    # A server without streams need not allow scripts.
+    [ "$(cli -n "$number" scan 0 count 1000000000 type stream)" != 0 ] || continue
+
+    reply=$(cli -n "$number" eval "$rebuild_streams_script" 0)
+    [ "$reply" = OK ] || fail "the server could not rebuild its streams: $reply"
+  done
+}
+
 # sanitize DATA_MOUNT: masking has changed only the server's memory. The password is not stored with the data.
 sanitize() {
   prepare_load "$1"
+  rebuild_streams
   await_rewrite
 
   aof=$(config appendfilename appendonly.aof)

@@ -218,6 +218,10 @@ def test_the_command_follows_the_preview_through_a_restart(cluster):
 
 KEYS = (f"set email {PRIVATE}", "set email masked", "get email")
 MARIADB_USER = 'MARIADB_DATABASE = "app", MARIADB_USER = "shop", MARIADB_PASSWORD = "${secrets.PASSWORD}"'
+STREAM = (f"xadd jobs 1-1 to {PRIVATE}\nxadd jobs 2-1 to masked\nxadd jobs 3-1 to masked\nxgroup create jobs mail 0\nxreadgroup group mail masked count 2 streams jobs >\n"
+          f"select 3\nxadd done 1-1 to {PRIVATE}\nselect 0\nset email {PRIVATE}",
+          "xdel jobs 1-1\nselect 3\nxdel done 1-1\nselect 0\nset email masked",
+          """eval "return redis.call('xlen', 'jobs') == 2 and redis.call('xpending', 'jobs', 'mail')[4][1][1] or redis.call('get', 'email')" 0""")
 FULL_TEXT = """create virtual table search using fts5(email, tokenize = "ascii tokenchars '@.'"); insert into search select email from people;"""
 SERVERS = {  # engine, settings, whether it has a dump volume, and the statements that fill, mask and read
     "postgres-dump": ("postgres", 'secret_files = ["PASSWORD"]\nsecret_files_mode = "0444"\nenv = { POSTGRES_PASSWORD_FILE = "/run/secrets/PASSWORD" }', True,
@@ -230,6 +234,7 @@ SERVERS = {  # engine, settings, whether it has a dump volume, and the statement
     "mongodb": ("mongodb", None, False, (f"db.people.insertOne({{email: '{PRIVATE}'}})", "db.people.updateMany({}, {$set: {email: 'masked'}})",
                                          "print(db.people.findOne().email)")),
     "redis": ("redis", 'command = ["--requirepass", "${secrets.PASSWORD}", "--save", ""]', False, KEYS),
+    "redis-stream": ("redis", 'command = ["--requirepass", "${secrets.PASSWORD}", "--rdbcompression", "no"]', False, STREAM),
     "redis-aof": ("redis", 'command = ["--requirepass", "${secrets.PASSWORD}", "--appendonly", "yes"]', False, KEYS),
     "sqlite": ("sqlite", None, False, ("pragma journal_mode = wal;" + FILL + FULL_TEXT,
                                        "pragma secure_delete = off; update search set email = 'masked';" + MASK, READ)),
