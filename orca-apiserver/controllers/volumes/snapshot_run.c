@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/volume_tool_words.h"
 #include "common/text_elide.h"
+#include "orca-apiserver/controllers/volumes/snapshot_flush.h"
 #include "orca-apiserver/controllers/volumes/volume_end.h"
 
 #define ATTEMPTS_MAX 4u
@@ -15,11 +16,11 @@
 #define OPEN_POLL (50 * NS_PER_MS)
 #define RETRY_DELAY NS_PER_SEC /* doubles with each attempt */
 
-enum step { STEP_OPEN, STEP_COPY, STEP_PAUSE, STEP_FINISH, STEP_RESUME, STEP_SEAL };
+enum step { STEP_OPEN, STEP_FLUSH, STEP_COPY, STEP_PAUSE, STEP_FINISH, STEP_RESUME, STEP_SEAL };
 
 struct snapshot_run {
   const struct controller_context *ctx;
-  char *id;
+  char *project, *id;
   uint64_t max_pause_ms;
   bool for_rollback;
   void (*ended)(void *arg);
@@ -30,6 +31,7 @@ struct snapshot_run {
   bool lacked_space;
   int64_t open_until, paused_at;
   struct loop_timer timer;
+  struct snapshot_flush flush;
   struct volume_snapshot_status status;
   char error[500];
   uint64_t database_bytes[VOLUME_GROUP_MAX]; /* for each of `ends` */
@@ -45,6 +47,7 @@ static void on_end_changed(void *arg) {
 }
 
 static void close_ends(struct snapshot_run *run) {
+  snapshot_flush_reset(&run->flush);
   for (size_t i = 0; i < run->count; i++)
     volume_end_fini(&run->ends[i]);
 }
@@ -88,6 +91,12 @@ static int begin_step(struct snapshot_run *run, enum step step, struct err *err)
   return 0;
 }
 
+static int flush_databases(struct snapshot_run *run, struct err *err) {
+  run->step = STEP_FLUSH;
+  int rc = snapshot_flush_advance(&run->flush, err);
+  return rc > 0 ? begin_step(run, STEP_COPY, err) : rc;
+}
+
 static int open_ends(struct snapshot_run *run, struct err *err) {
   bool ready = true;
   for (size_t i = 0; i < run->count; i++) {
@@ -101,7 +110,7 @@ static int open_ends(struct snapshot_run *run, struct err *err) {
       return err_set(err, ERR_TIMEOUT, "node %s %s: see `orcactl status`", end->node, connected ? "did not start the snapshot" : "is not connected");
   }
   if (ready)
-    return begin_step(run, STEP_COPY, err);
+    return flush_databases(run, err);
 
   loop_timer_in(run->ctx->loop, &run->timer, OPEN_POLL);
   return 0;
@@ -165,6 +174,8 @@ static int advance(struct snapshot_run *run, struct err *err) {
   switch (run->step) {
   case STEP_OPEN:
     return open_ends(run, err);
+  case STEP_FLUSH:
+    return flush_databases(run, err);
   case STEP_COPY:
     return end_live_copy(run, err);
   case STEP_PAUSE:
@@ -217,6 +228,7 @@ struct snapshot_run *snapshot_run_start(const struct controller_context *ctx, co
 
   struct snapshot_run *run = xmalloc(sizeof *run + group->count * sizeof *run->ends);
   *run = (struct snapshot_run){.ctx = ctx,
+                               .project = xstrdup(group->records[0]->project),
                                .id = xstrdup(PB_STR(group->operation->id)),
                                .max_pause_ms = group->operation->max_pause_ms,
                                .for_rollback = !copy->expires_ms,
@@ -224,6 +236,7 @@ struct snapshot_run *snapshot_run_start(const struct controller_context *ctx, co
                                .arg = arg,
                                .timer = {.cb = on_timer, .arg = run},
                                .status = {.state = VOLUME_SNAPSHOT_COPYING}};
+  run->flush = (struct snapshot_flush){.ctx = ctx, .project = run->project, .operation = run->id, .changed = on_end_changed, .arg = run};
   for (size_t i = 0; i < group->count; i++)
     add_node(run, PB_STR(group->records[i]->operation->node));
 
@@ -248,6 +261,7 @@ void snapshot_run_free(struct snapshot_run *run) {
 
   loop_timer_cancel(run->ctx->loop, &run->timer);
   close_ends(run);
+  free(run->project);
   free(run->id);
   free(run);
 }

@@ -142,6 +142,28 @@ def test_retries_of_a_failed_deploy_keep_the_undamaged_checkpoint(cluster):
     wait_for(lambda: len(docker("volume", "ls", "-q", "--filter", f"label=orca.cluster={cluster.id}").split()) == 1, 60, every=0.5)
 
 
+def test_a_checkpoint_has_the_keys_that_redis_has_not_saved(cluster):
+    def deploy(version, backup="", check=True):
+        web = f'[[service]]\nname = "web"\nimage = "{APP}"\ndepends_on = ["db"]\nenv = {{ V = "{version}" }}\ndeploy = {{ checkpoint = true, min_ready = "0s" }}\n'
+        cluster.write("shop", db.service() + backup + web)
+        return cluster.ctl("-C", str(cluster.infra), "deploy", check=check, timeout=200)
+
+    db = Database(cluster, "redis", "db")
+    deploy(1)
+    db.wait()
+    db.query("set job queued")
+    deploy(2)
+    db.query("set job done")
+
+    cluster.ctl("rollback", "shop/web", "--with-data", "--yes", timeout=200)
+    db.wait()
+    assert db.query("get job") == ["queued"]
+
+    db.query("acl setuser default -bgsave")
+    assert "could not save its data" in deploy(3, check=False).stdout
+    deploy(3, 'backup = { engine = "none" }\n')
+
+
 @pytest.mark.long
 def test_a_reset_after_a_failed_deploy_keeps_the_undamaged_checkpoint(cluster):
     shop = Shop(cluster, "sqlite")
