@@ -82,6 +82,11 @@ static void an_agent_that_stops_during_the_copy_delays_the_stop(void **state) {
   assert_false(service(w, "web")->stopped);
 }
 
+static void the_plan_warns_of_unlogged_tables(void **state) {
+  roll_out(*state, APP("2"), COMPLETE);
+  expect_in_plan(*state, chosen(*state)->id, "db: any UNLOGGED tables will be empty");
+}
+
 static void a_rollback_and_its_undo_name_the_unfinished_revision(void **state) {
   struct world *w = *state;
   const char *removed = "web: revision 2 (a canary or incomplete rollout) is removed";
@@ -337,7 +342,8 @@ static void notes_omit_failed_revisions_and_later_services(void **state) {
   start_rollback(w);
   end_instance(w, "worker");
   const Model__DataRollbackWork *work = advance(w)->data_rollback;
-  assert_int_equal(work->n_notes, 0);
+  assert_int_equal(work->n_notes, 1);
+  assert_non_null(strstr(work->notes[0], "UNLOGGED"));
   assert_non_null(work->undo);
 }
 
@@ -459,6 +465,7 @@ int main(void) {
       SHOP_TEST(a_concurrent_deploy_aborts_the_rollback),
       SHOP_TEST(clients_that_cannot_be_stopped_prevent_it),
       SHOP_TEST(an_agent_that_stops_during_the_copy_delays_the_stop),
+      SHOP_TEST(the_plan_warns_of_unlogged_tables),
       SHOP_TEST(a_rollback_and_its_undo_name_the_unfinished_revision),
       SHOP_TEST(the_plan_names_what_it_leaves_alone),
       SHOP_TEST(another_writer_of_a_host_path_prevents_it),
