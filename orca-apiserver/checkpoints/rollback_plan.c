@@ -6,7 +6,8 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
-#include "common/spec/engines/engine.h"
+#include "common/spec/engines/connection.h"
+#include "common/spec/engines/redis_persistence.h"
 #include "common/spec/rollout/routing_change.h"
 #include "common/spec/rules/spec_inherit.h"
 #include "common/spec/spec_table.h"
@@ -464,14 +465,16 @@ static void note_replaced_volumes(struct rollback_plan *plan) {
 }
 
 /* The database had stopped cleanly for an undo checkpoint. Any other looks like a crash to it. */
-static void note_unlogged_tables(struct rollback_plan *plan, const struct rollback_item *item) {
+static void note_unsaved_data(struct rollback_plan *plan, const struct rollback_item *item) {
   const Model__ServiceSpec *spec = rollback_plan_restored_holder(plan, item);
-  const struct engine *engine = engine_of_service(spec);
-  if (!engine || !engine_has_unlogged_tables(engine) || checkpoint_kind(plan->checkpoint) == CHECKPOINT_UNDO)
+  if (!spec || checkpoint_kind(plan->checkpoint) == CHECKPOINT_UNDO)
     return;
 
-  if (!spec->backup || !spec->backup->ignore_unlogged_tables)
+  const struct engine *engine = connection_engine(spec);
+  if (engine && engine_has_unlogged_tables(engine) && !(spec->backup && spec->backup->ignore_unlogged_tables))
     add_note(plan, xasprintf("%s: any UNLOGGED tables will be empty", item->workload->name));
+  if (redis_persistence_of(spec) == REDIS_SAVES_PERIODICALLY)
+    add_note(plan, xasprintf("%s: without `appendonly`, writes from the last seconds before the checkpoint are lost too", item->workload->name));
 }
 
 int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer, const struct keyring *ring, const struct api_principal *who,
@@ -514,7 +517,7 @@ int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer
       add_note(plan, xasprintf("%s was stopped after the checkpoint, and is started again", item->workload->name));
     if (item->is_recreated)
       add_note(plan, xasprintf("%s was recreated, so it runs its current revision on the restored data", item->workload->name));
-    note_unlogged_tables(plan, item);
+    note_unsaved_data(plan, item);
     checkpoint_find_uncovered(&plan->all, item->workload, plan->checkpoint, &plan->uncovered);
   }
   for (size_t i = 0; i < plan->checkpoint->n_uncovered; i++)

@@ -5,21 +5,18 @@
 #include "common/cleanup.h"
 #include "common/crypto/crypto.h"
 #include "common/spec/engines/engine.h"
+#include "common/spec/engines/redis_persistence.h"
 #include "orca-apiserver/rest/calls.h"
 #include "orca-apiserver/state/volumes/image_volume_lookup.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
 
 #define FLUSH_TIMEOUT (900 * NS_PER_SEC)
 
-static bool can_flush(const Model__ServiceSpec *spec) {
-  const struct engine *engine = engine_of_service(spec);
-  return engine && engine_can_flush(engine);
-}
-
+/* An append-only file is current without a flush, and a cache must not become persistent. */
 static bool needs_flush(const struct api_cache *cache, const struct volume_group *group, const Model__Instance *instance) {
   const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
   const Model__ServiceSpec *running = instance_spec(cache, instance);
-  if (instance->job || !status || status->phase != MODEL__PHASE__PHASE_RUNNING || !can_flush(running))
+  if (instance->job || !status || status->phase != MODEL__PHASE__PHASE_RUNNING || redis_persistence_of(running) != REDIS_SAVES_PERIODICALLY)
     return false;
 
   /* The deploy that sets `engine = "none"` to avoid a failing flush takes a checkpoint too. */
@@ -104,10 +101,11 @@ static int check_result(const struct snapshot_flush *flush, struct err *err) {
   if (output->exit_code == EXIT_SUCCESS)
     return 0;
 
-  const char *remedy = output->exit_code == ENGINE_EXIT_UNABLE ? "set its password in REDIS_PASSWORD and allow BGSAVE" : "see its log";
+  const char *cause = output->exit_code == EXIT_FAILURE ? "see its log" : "orca needs its password, a shell, its client and BGSAVE";
   return err_set(err, ERR_UNPROCESSABLE,
-                 "database %s could not save its data: %s. To copy only its files, set `engine = \"none\"` in [service.backup]", flush->instance,
-                 remedy);
+                 "database %s could not save its data (%s). To copy only its files, first deploy `engine = \"none\"` in its [service.backup], "
+                 "without a rehearsal",
+                 flush->instance, cause);
 }
 
 int snapshot_flush_advance(struct snapshot_flush *flush, struct err *err) {

@@ -1,4 +1,4 @@
-/* Makes the databases that keep acknowledged writes in memory, such as Redis, save them before a snapshot. Threads: the loop's. */
+/* Makes Redis and Valkey save the writes that they keep only in memory, for a snapshot. Threads: the loop's. */
 #ifndef ORCA_APISERVER_CONTROLLERS_VOLUMES_SNAPSHOT_FLUSH_H
 #define ORCA_APISERVER_CONTROLLERS_VOLUMES_SNAPSHOT_FLUSH_H
 

@@ -16,7 +16,7 @@
 #define OPEN_POLL (50 * NS_PER_MS)
 #define RETRY_DELAY NS_PER_SEC /* doubles with each attempt */
 
-enum step { STEP_OPEN, STEP_FLUSH, STEP_COPY, STEP_PAUSE, STEP_FINISH, STEP_RESUME, STEP_SEAL };
+enum step { STEP_OPEN, STEP_COPY, STEP_FLUSH, STEP_PAUSE, STEP_FINISH, STEP_RESUME, STEP_SEAL };
 
 struct snapshot_run {
   const struct controller_context *ctx;
@@ -28,7 +28,7 @@ struct snapshot_run {
 
   enum step step;
   unsigned failures;
-  bool lacked_space;
+  bool lacked_space, has_flushed;
   int64_t open_until, paused_at;
   struct loop_timer timer;
   struct snapshot_flush flush;
@@ -64,6 +64,7 @@ static void begin_attempt(struct snapshot_run *run, int64_t delay) {
   }
 
   run->step = STEP_OPEN;
+  run->has_flushed = false;
   run->open_until = loop_now(run->ctx->loop) + OPEN_LIMIT;
   loop_timer_in(run->ctx->loop, &run->timer, delay);
 }
@@ -91,12 +92,6 @@ static int begin_step(struct snapshot_run *run, enum step step, struct err *err)
   return 0;
 }
 
-static int flush_databases(struct snapshot_run *run, struct err *err) {
-  run->step = STEP_FLUSH;
-  int rc = snapshot_flush_advance(&run->flush, err);
-  return rc > 0 ? begin_step(run, STEP_COPY, err) : rc;
-}
-
 static int open_ends(struct snapshot_run *run, struct err *err) {
   bool ready = true;
   for (size_t i = 0; i < run->count; i++) {
@@ -110,7 +105,7 @@ static int open_ends(struct snapshot_run *run, struct err *err) {
       return err_set(err, ERR_TIMEOUT, "node %s %s: see `orcactl status`", end->node, connected ? "did not start the snapshot" : "is not connected");
   }
   if (ready)
-    return flush_databases(run, err);
+    return begin_step(run, STEP_COPY, err);
 
   loop_timer_in(run->ctx->loop, &run->timer, OPEN_POLL);
   return 0;
@@ -126,7 +121,8 @@ static uint64_t paused_ms(const struct snapshot_run *run) {
 }
 
 static int check_end(struct snapshot_run *run, const struct volume_end *end, struct err *err) {
-  bool passed = end->exit_code == SNAPSHOT_TOOL_OK || (run->step == STEP_COPY && end->exit_code == SNAPSHOT_TOOL_CHANGED);
+  bool passed =
+      end->exit_code == SNAPSHOT_TOOL_OK || ((run->step == STEP_COPY || run->step == STEP_FLUSH) && end->exit_code == SNAPSHOT_TOOL_CHANGED);
   if (!*end->failure && (end->running || passed))
     return 0;
 
@@ -161,6 +157,17 @@ static int end_live_copy(struct snapshot_run *run, struct err *err) {
   return begin_step(run, STEP_SEAL, err);
 }
 
+/* The flush follows the long first copy, so that little is written after it. A second copy keeps its files out of the pause. */
+static int flush_databases(struct snapshot_run *run, struct err *err) {
+  run->step = STEP_FLUSH;
+  int rc = snapshot_flush_advance(&run->flush, err);
+  if (rc <= 0)
+    return rc;
+
+  run->has_flushed = true;
+  return run->flush.started.count ? begin_step(run, STEP_COPY, err) : end_live_copy(run, err);
+}
+
 static int advance(struct snapshot_run *run, struct err *err) {
   bool waiting = false;
   for (size_t i = 0; i < run->count; i++) {
@@ -174,10 +181,10 @@ static int advance(struct snapshot_run *run, struct err *err) {
   switch (run->step) {
   case STEP_OPEN:
     return open_ends(run, err);
+  case STEP_COPY:
+    return run->has_flushed ? end_live_copy(run, err) : flush_databases(run, err);
   case STEP_FLUSH:
     return flush_databases(run, err);
-  case STEP_COPY:
-    return end_live_copy(run, err);
   case STEP_PAUSE:
     run->paused_at = loop_now(run->ctx->loop);
     run->status.moment_ms = writer_now_ms(run->ctx->writer);

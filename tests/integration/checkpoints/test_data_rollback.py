@@ -155,7 +155,8 @@ def test_a_checkpoint_has_the_keys_that_redis_has_not_saved(cluster):
     deploy(2)
     db.query("set job done")
 
-    cluster.ctl("rollback", "shop/web", "--with-data", "--yes", timeout=200)
+    rollback = cluster.ctl("rollback", "shop/web", "--with-data", "--yes", timeout=200)
+    assert "db: without `appendonly`" in rollback.stdout + rollback.stderr
     db.wait()
     assert db.query("get job") == ["queued"]
 

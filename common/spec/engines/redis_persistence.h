@@ -1,0 +1,15 @@
+/* Reads from the command of a Redis or Valkey service how it stores its data. Configuration files are not read. Threads: pure functions. */
+#ifndef ORCA_COMMON_SPEC_ENGINES_REDIS_PERSISTENCE_H
+#define ORCA_COMMON_SPEC_ENGINES_REDIS_PERSISTENCE_H
+
+#include "proto/model.pb-c.h"
+
+enum redis_persistence {
+  REDIS_STORES_NOTHING, /* also for another kind of service, or NULL */
+  REDIS_SAVES_PERIODICALLY,
+  REDIS_APPENDS_WRITES,
+};
+
+enum redis_persistence redis_persistence_of(const Model__ServiceSpec *spec);
+
+#endif
