@@ -8,7 +8,7 @@
 
 #include "common/err.h"
 
-/* Returns how much must be freed to write so many bytes without using the reserve, or 0. */
+/* Returns how many MiB must be freed before `bytes` can be written without using the reserve, or 0. */
 uint64_t snapshot_space_missing_mib(const struct statvfs *fs, uint64_t bytes);
 /* Fails with ERR_NO_SPACE if writing so many bytes would use the reserve. */
 int snapshot_space_check(const struct statvfs *fs, uint64_t bytes, struct err *err);

@@ -170,7 +170,7 @@ static bool awaits_rerun(const struct sched_service *service, const struct sched
   return dependencies_is_rolling_out(service) && outcome_of(other) == JOB_OUTCOME_OPEN;
 }
 
-/* NULL: that time's revision has been pruned. */
+/* Returns the spec of the newest revision that existed at `ms`, or NULL if that revision has been pruned. */
 static const Model__ServiceSpec *spec_at(const struct sched_service *service, int64_t ms) {
   const Model__ServiceSpec *spec = NULL;
   for (size_t i = 0; i < service->revision_count; i++)

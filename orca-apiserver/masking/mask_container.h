@@ -13,7 +13,7 @@ struct mask_container {
 
 /* Adds the container's job to the transaction. */
 int mask_container_start(const struct mask_container *container, int64_t now_ms, struct storec_txn *txn, struct err *err);
-/* Returns its only run, or NULL if there is none yet. */
+/* Returns the run of the container's job, or NULL if the scheduler has not created it yet. */
 const Model__JobRun *mask_container_run(const struct mask_container *container);
 
 #endif

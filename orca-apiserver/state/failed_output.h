@@ -15,7 +15,7 @@ bool api_failed_output_is_due(const struct api_cache *cache, const char *project
 
 /* The run of the release command that made the rollout fail. NULL: none did. Borrowed from the cache. */
 const Model__JobRun *api_failed_release(const struct api_cache *cache, const char *project, const char *service);
-/* Likewise the run of a job in its own project that it has waited for, directly or indirectly. */
+/* Returns the failed run of a job in the same project that the service waited for, directly or indirectly, or NULL. */
 const Model__JobRun *api_failed_dependency(const struct api_cache *cache, const char *project, const char *service);
 
 /* The deployed jobs that a new revision with this spec waits for. spec may be NULL. */

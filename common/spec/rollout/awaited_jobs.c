@@ -35,7 +35,8 @@ static const Model__ServiceSpec *find_dependency(const struct search *search, co
   return search->lookup(search->arg, project, slash + 1);
 }
 
-/* by_start: `starts_after` does not wait for a job's result. Only Compose services and init jobs wait through services. */
+/* Returns whether the search follows this dependency. It skips a job named in `starts_after` (by_start), whose result is not awaited. It follows a
+ * service only for a Compose dependent without a schedule. */
 static bool passes_wait_on(const Model__ServiceSpec *dependent, const Model__ServiceSpec *other, bool by_start) {
   if (other->job)
     return !by_start && !is_scheduled(other);

@@ -136,7 +136,7 @@ static int check_uninterrupted(const struct masking *m, struct err *err) {
   return 0;
 }
 
-/* Returns whether its containers are gone. */
+/* Stops a service in the sandbox. Returns whether its containers have been removed. */
 static bool stop_service(const struct masking *m, const char *name) {
   uint64_t mod;
   const Model__Service *service = api_cache_service(m->cache, m->project->name, name, &mod);

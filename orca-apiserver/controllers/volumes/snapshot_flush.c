@@ -12,7 +12,7 @@
 
 #define FLUSH_TIMEOUT (900 * NS_PER_SEC)
 
-/* An append-only file is current without a flush, and a cache must not become persistent. */
+/* Only a server that saves periodically is flushed: an append-only file is already current, and a cache must not become persistent. */
 static bool needs_flush(const struct api_cache *cache, const struct volume_group *group, const Model__Instance *instance) {
   const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
   const Model__ServiceSpec *running = instance_spec(cache, instance);
@@ -31,7 +31,7 @@ static bool needs_flush(const struct api_cache *cache, const struct volume_group
   return false;
 }
 
-/* Writes its ID. NULL: all have been started. */
+/* Returns the next instance to flush and writes its ID, or returns NULL if none is left. */
 static const Model__Instance *next_instance(const struct snapshot_flush *flush, char id[INSTANCE_ID_MAX]) {
   const struct api_cache *cache = flush->ctx->cache;
   struct volume_group group;

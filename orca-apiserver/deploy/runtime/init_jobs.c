@@ -18,7 +18,7 @@ static struct work_time find_work_time(const struct api_cache *cache, const Mode
   return (struct work_time){is_known ? state->last_success_ms : revision->created_ms, state->last_success_ms};
 }
 
-/* NULL: that time's revision has been pruned. */
+/* Returns the spec of the newest revision that existed at `ms`, or NULL if that revision has been pruned. */
 static const Model__ServiceSpec *spec_at(const struct api_cache *cache, const Model__ServiceSpec *current, int64_t ms) {
   const Model__ServiceSpec *spec = NULL;
   struct api_records all = api_records_of(cache, API_REVISIONS, current->project, current->name);
@@ -28,7 +28,7 @@ static const Model__ServiceSpec *spec_at(const struct api_cache *cache, const Mo
   return spec;
 }
 
-/* only_replaced: an additional volume does not count. */
+/* Returns whether the spec mounts a volume that lacks the job's work. With only_replaced, a volume at a new path is ignored. */
 static bool has_new_volume(const struct api_cache *cache, const Model__ServiceSpec *spec, struct work_time work, bool only_replaced) {
   const Model__ServiceSpec *earlier = spec_at(cache, spec, work.latest_ms);
 
