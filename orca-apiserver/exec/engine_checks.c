@@ -2,11 +2,8 @@
 
 #include "common/alloc.h"
 #include "common/cleanup.h"
-#include "common/crypto/crypto.h"
 #include "common/spec/engines/backup_rules.h"
-#include "orca-apiserver/access/quoted_output.h"
-#include "orca-apiserver/exec/command_output.h"
-#include "orca-apiserver/rest/calls.h"
+#include "orca-apiserver/exec/engine_call.h"
 #include "orca-apiserver/state/dependencies/service_startup.h"
 
 #define RETRY NS_PER_SEC
@@ -27,10 +24,8 @@ struct engine_checks {
   int64_t since, not_before; /* of the action, by the loop's clock */
   unsigned interruptions;
 
-  struct bus_call *call;
+  struct engine_call call;
   bool ended;
-  struct command_output output;
-  struct err failure; /* why the command has no exit code */
 };
 
 static void begin_action(struct engine_checks *c, enum engine_action action) {
@@ -38,11 +33,18 @@ static void begin_action(struct engine_checks *c, enum engine_action action) {
   c->since = loop_now(c->controller->ctx->loop);
 }
 
+static void on_call_ended(void *arg) {
+  struct engine_checks *c = arg;
+  c->ended = true;
+  controller_run_within(c->controller, 0);
+}
+
 struct engine_checks *engine_checks_new(struct controller *controller, bool integrity, Model__BackupMethod method) {
   struct engine_checks *c = xcalloc(1, sizeof *c);
   c->controller = controller;
   c->integrity = integrity;
   c->method = method;
+  c->call = (struct engine_call){.ctx = controller->ctx, .ended = on_call_ended, .arg = c};
   begin_action(c, ENGINE_READY);
   return c;
 }
@@ -51,8 +53,7 @@ void engine_checks_free(struct engine_checks *c) {
   if (!c)
     return;
 
-  if (c->call)
-    bus_call_cancel(c->call);
+  engine_call_cancel(&c->call);
   free(c->reason);
   free(c);
 }
@@ -66,28 +67,6 @@ bool engine_checks_integrity_passed(const struct engine_checks *c) {
 }
 
 /* ---- one command ---- */
-
-static void on_item(void *arg, const uint8_t *body, size_t len) {
-  struct engine_checks *c = arg;
-  if (!command_output_add(&c->output, body, len))
-    err_set(&c->failure, ERR_INVALID, "the agent's response is invalid");
-}
-
-static void on_done(void *arg, const uint8_t *body, size_t len) {
-  struct engine_checks *c = arg;
-  (void)body;
-  (void)len;
-
-  c->call = NULL;
-  c->ended = true;
-  controller_run_within(c->controller, 0);
-}
-
-static void on_failed(void *arg, const struct err *why) {
-  struct engine_checks *c = arg;
-  c->failure = *why;
-  on_done(c, NULL, 0);
-}
 
 static bool may_lose_unlogged_rows(Model__BackupMethod method, const Model__ServiceSpec *spec) {
   const Model__ServiceBackup *written = backup_rules_of(spec).written;
@@ -108,48 +87,21 @@ static struct engine_command command_for(enum engine_action action, Model__Backu
                         action == ENGINE_CHECK_DUMPS || action == ENGINE_CHECK_RESTORE ? spec->n_volumes : 0);
 }
 
-static int start_command(struct engine_checks *c, const Model__ServiceSpec *spec, const Model__Instance *instance, struct err *err) {
-  static const struct bus_call_ops ops = {.done = on_done, .failed = on_failed, .item = on_item};
-  const struct controller_context *ctx = c->controller->ctx;
-  c->output = (struct command_output){0};
-
-  struct bus_conn *agent = ctx->nodes->agent(ctx->host, instance->node);
-  if (!agent)
-    return err_set(err, ERR_UNAVAILABLE, "node %s is not connected", instance->node);
-
-  uint64_t session;
-  if (crypto_random(&session, sizeof session, err) < 0)
-    return -1;
-
-  char id[INSTANCE_ID_MAX];
-  instance_id(id, instance->project, instance->service, instance->number);
+static void start_command(struct engine_checks *c, const Model__ServiceSpec *spec, const Model__Instance *instance) {
   AUTO(engine_command_fini) struct engine_command command = command_for(c->action, c->method, spec);
-
-  Node__StartExec start = NODE__START_EXEC__INIT;
-  start.instance = id;
-  start.argv = command.argv;
-  start.n_argv = command.argc;
-  PB_SET(&start, session, session | 1);
-  c->call = bus_call(agent, NODE_CALL(START_EXEC, start_exec, &start), 0, &ops, c);
-  return 0;
+  c->ended = engine_call_start(&c->call, instance, &command, 0) < 0;
 }
 
 /* ---- verdicts ---- */
 
 static void conclude(struct engine_checks *c, const Model__ServiceSpec *spec, enum engine_verdict verdict, const char *what) {
-  const struct controller_context *ctx = c->controller->ctx;
-  const struct command_output *o = &c->output;
-  AUTO_FREE char *message = xasprintf("%s: %s", engine_name(engine_of_service(spec)), what);
-  AUTO_FREE char *output =
-      o->has_exit_code ? xasprintf("%.*s%.*s", (int)o->out.len, o->out.text, (int)o->errors.len, o->errors.text) : xstrdup(c->failure.msg);
-
   c->verdict = verdict;
   if (c->reason && verdict != ENGINE_FAILED)
     return;
 
+  AUTO_FREE char *message = xasprintf("%s: %s", engine_name(engine_of_service(spec)), what);
   free(c->reason);
-  c->reason = with_quoted_output(ctx->cache, ctx->keyring, api_sandbox_origin(ctx->cache, spec->project), message,
-                                 (ProtobufCBinaryData){.len = strlen(output), .data = (uint8_t *)output});
+  c->reason = engine_call_quote(&c->call, api_sandbox_origin(c->controller->ctx->cache, spec->project), message);
 }
 
 static void next_action(struct engine_checks *c, const Model__ServiceSpec *spec) {
@@ -172,11 +124,11 @@ static bool was_oom_killed(const struct engine_checks *c, const Model__Instance 
 }
 
 static void take_result(struct engine_checks *c, const Model__ServiceSpec *spec, const Model__Instance *instance, int64_t now) {
-  int code = c->output.exit_code;
+  int code = c->call.output.exit_code;
   enum engine_action action = c->action;
   c->ended = false;
 
-  if (!c->output.has_exit_code && ++c->interruptions <= INTERRUPTIONS_MAX) {
+  if (!c->call.output.has_exit_code && ++c->interruptions <= INTERRUPTIONS_MAX) {
     begin_action(c, ENGINE_READY);
     c->not_before = now + RETRY * c->interruptions;
     return;
@@ -186,7 +138,7 @@ static void take_result(struct engine_checks *c, const Model__ServiceSpec *spec,
     conclude(c, spec, ENGINE_UNCHECKED, "restore check warning");
   else if (c->action == ENGINE_CHECK_RESTORE && code == EXIT_FAILURE)
     conclude(c, spec, ENGINE_FAILED, "the data was not loaded");
-  else if (!c->output.has_exit_code || code == ENGINE_EXIT_UNABLE || code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND ||
+  else if (!c->call.output.has_exit_code || code == ENGINE_EXIT_UNABLE || code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND ||
            (code == EXIT_KILLED && was_oom_killed(c, instance)))
     conclude(c, spec, ENGINE_UNCHECKED, "the database could not be fully checked");
   else if (!code)
@@ -213,9 +165,9 @@ enum engine_verdict engine_checks_advance(struct engine_checks *c, const Model__
     return c->verdict;
 
   int64_t timeout = !c->integrity || c->action == ENGINE_READY ? 2 * startup_timeout_ms(spec) * NS_PER_MS : CHECK_TIMEOUT;
-  if (c->call && now - c->since > timeout)
+  if (c->call.running && now - c->since > timeout)
     conclude(c, spec, ENGINE_UNCHECKED, "the check timed out");
-  else if (!c->call && now >= c->not_before)
-    c->ended = start_command(c, spec, instance, &c->failure) < 0;
+  else if (!c->call.running && now >= c->not_before)
+    start_command(c, spec, instance);
   return c->verdict;
 }

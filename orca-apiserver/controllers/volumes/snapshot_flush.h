@@ -2,22 +2,17 @@
 #ifndef ORCA_APISERVER_CONTROLLERS_VOLUMES_SNAPSHOT_FLUSH_H
 #define ORCA_APISERVER_CONTROLLERS_VOLUMES_SNAPSHOT_FLUSH_H
 
-#include "orca-apiserver/controllers/controller.h"
-#include "orca-apiserver/exec/command_output.h"
+#include "orca-apiserver/exec/engine_call.h"
 
 struct snapshot_flush {
-  const struct controller_context *ctx;
+  struct engine_call call;
   const char *project, *operation; /* borrowed */
-  void (*changed)(void *arg);
-  void *arg;
 
   struct api_smap started;        /* IDs of instances */
   char instance[INSTANCE_ID_MAX]; /* of the last command; "": there was none */
-  struct bus_call *call;
-  struct command_output output;
 };
 
-/* Flushes one database at a time. Returns 1 when all are done, 0 until the next call of `changed`, or -1. ERR_BUSY: a retry may succeed. */
+/* Flushes one database at a time. Returns 1 when all are done, 0 until the next call of `call.ended`, or -1. ERR_BUSY: a retry may succeed. */
 int snapshot_flush_advance(struct snapshot_flush *flush, struct err *err);
 /* Ends the command. The next call of snapshot_flush_advance() starts again with the first database. */
 void snapshot_flush_reset(struct snapshot_flush *flush);

@@ -243,7 +243,7 @@ struct snapshot_run *snapshot_run_start(const struct controller_context *ctx, co
                                .arg = arg,
                                .timer = {.cb = on_timer, .arg = run},
                                .status = {.state = VOLUME_SNAPSHOT_COPYING}};
-  run->flush = (struct snapshot_flush){.ctx = ctx, .project = run->project, .operation = run->id, .changed = on_end_changed, .arg = run};
+  run->flush = (struct snapshot_flush){.call = {.ctx = ctx, .ended = on_end_changed, .arg = run}, .project = run->project, .operation = run->id};
   for (size_t i = 0; i < group->count; i++)
     add_node(run, PB_STR(group->records[i]->operation->node));
 

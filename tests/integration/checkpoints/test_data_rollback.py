@@ -161,7 +161,8 @@ def test_a_checkpoint_has_the_keys_that_redis_has_not_saved(cluster):
     assert db.query("get job") == ["queued"]
 
     db.query("acl setuser default -bgsave")
-    assert "could not save its data" in deploy(3, check=False).stdout
+    refused = deploy(3, check=False).stdout
+    assert "could not save its data" in refused and "NOPERM" in refused and "without a rehearsal" in refused
     deploy(3, 'backup = { engine = "none" }\n')
 
 

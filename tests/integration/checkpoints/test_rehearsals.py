@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 from backups import PROGRAMS, container, in_background, read, write
+from databases.engines import PASSWORD, Database
 from orca import BIN, busybox_image, docker, wait_for
 from servers.git_host import Checkout, GitHost, git
 from servers.registry import Registry
@@ -21,7 +22,7 @@ MIGRATES = "echo migrated >>/data/words"
 
 @pytest.fixture(scope="module", autouse=True)
 def image():
-    busybox_image(IMAGE, *PROGRAMS, "httpd", "wget")
+    busybox_image(IMAGE, *PROGRAMS, "httpd", "nc", "wget")
     yield
     docker("rmi", "-f", IMAGE, check=False)
 
@@ -587,3 +588,16 @@ def test_a_deploy_that_disconnects_a_client_does_not_pass(cluster):
     failed = c.deploy("shop", client, "--rehearse", "--prune", "--yes", check=False, timeout=200)
     assert failed.returncode == 1 and "the smoke test of app" in failed.stderr, failed
     assert container(c, "store")["State"]["Running"]
+
+
+@pytest.mark.long
+def test_a_rehearsal_has_the_keys_that_redis_has_not_saved(cluster):
+    def project(key):
+        return db.service() + app(f"printf 'AUTH {PASSWORD}\\r\\nINCR {key}\\r\\nQUIT\\r\\n' | nc db 6379 | grep ^:", more='depends_on = ["db"]')
+
+    db = Database(cluster, "redis", "db")
+    cluster.deploy("shop", project("visits"))
+    db.query("set name anna")
+
+    assert plan(cluster, project("orders"))["rehearsal"]["result"] == "passed"
+    assert plan(cluster, project("name"))["rehearsal"]["result"] == "failed"
