@@ -473,8 +473,10 @@ static void note_unsaved_data(struct rollback_plan *plan, const struct rollback_
   const struct engine *engine = connection_engine(spec);
   if (engine && engine_has_unlogged_tables(engine) && !(spec->backup && spec->backup->ignore_unlogged_tables))
     add_note(plan, xasprintf("%s: any UNLOGGED tables will be empty", item->workload->name));
-  if (redis_persistence_of(spec) == REDIS_SAVES_PERIODICALLY)
-    add_note(plan, xasprintf("%s: without `appendonly`, writes from the last seconds before the checkpoint are lost too", item->workload->name));
+
+  enum redis_persistence redis = redis_persistence_of(spec);
+  if (redis == REDIS_SAVES_PERIODICALLY || redis == REDIS_SAVES_ON_REQUEST)
+    add_note(plan, xasprintf("%s: without `appendonly`, writes since its last save before the checkpoint are lost too", item->workload->name));
 }
 
 int rollback_plan_check(struct rollback_plan *plan, struct record_writer *writer, const struct keyring *ring, const struct api_principal *who,

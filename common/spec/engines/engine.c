@@ -205,12 +205,7 @@ static const struct engine *engine_of_image(const char *image) {
   return NULL;
 }
 
-const struct engine *engine_of_service(const Model__ServiceSpec *spec) {
-  if (!spec)
-    return NULL;
-  if (spec->backup && spec->backup->engine)
-    return engine_by_name(spec->backup->engine);
-
+const struct engine *engine_recognize(const Model__ServiceSpec *spec) {
   /* A built image is named after its service, whatever it contains. */
   const struct engine *engine = spec->build ? NULL : engine_of_image(PB_STR(spec->image));
   if (engine)
@@ -218,6 +213,14 @@ const struct engine *engine_of_service(const Model__ServiceSpec *spec) {
 
   const struct template_hooks *hooks = template_hooks_find(spec->backup);
   return hooks ? engine_by_name(hooks->engine) : NULL;
+}
+
+const struct engine *engine_of_service(const Model__ServiceSpec *spec) {
+  if (!spec)
+    return NULL;
+  if (spec->backup && spec->backup->engine)
+    return engine_by_name(spec->backup->engine);
+  return engine_recognize(spec);
 }
 
 /* ---- data ---- */

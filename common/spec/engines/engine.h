@@ -52,6 +52,8 @@ struct engine_command {
 
 /* Returns NULL if the spec is NULL or does not run a database server. */
 const struct engine *engine_of_service(const Model__ServiceSpec *spec);
+/* The same, but ignores [service.backup] engine. The spec must not be NULL. */
+const struct engine *engine_recognize(const Model__ServiceSpec *spec);
 /* Accepts aliases. Returns NULL for an unknown name. */
 const struct engine *engine_by_name(const char *name);
 const char *engine_name(const struct engine *engine);

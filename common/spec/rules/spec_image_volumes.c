@@ -3,6 +3,7 @@
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/spec/engines/engine.h"
+#include "common/spec/engines/redis_persistence.h"
 #include "common/spec/spec.h"
 #include "common/spec/spec_table.h"
 
@@ -67,20 +68,9 @@ bool spec_keeps_image_volume(const Model__ServiceSpec *spec, const char *path) {
 }
 
 /* `--save ""` makes Redis a cache, which stays stateless. */
-static bool disables_saving(const Model__ServiceSpec *spec) {
-  for (size_t i = 0; i < spec->n_command; i++) {
-    const char *word = spec->command[i];
-    if (strstr(word, "--save \"\"") || strstr(word, "--save ''"))
-      return true;
-    if (i && !*word && strcmp(spec->command[i - 1], "--save") == 0)
-      return true;
-  }
-  return false;
-}
-
 bool spec_adopts_unwritten_volume(const Model__ServiceSpec *spec, const char *path) {
   const struct engine *engine = engine_of_service(spec);
-  if (!engine || !spec_keeps_image_volume(spec, path) || disables_saving(spec))
+  if (!engine || !spec_keeps_image_volume(spec, path) || redis_disables_saving(spec))
     return false;
 
   AUTO_PB Model__ServiceSpec *amended = (void *)pb_clone(&spec->base);

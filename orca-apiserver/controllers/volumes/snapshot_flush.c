@@ -8,13 +8,16 @@
 #include "orca-apiserver/state/volumes/image_volume_lookup.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
 
-#define FLUSH_TIMEOUT_MINUTES 15
+#define FLUSH_TIMEOUT (900 * NS_PER_SEC)
 
-/* Only a server that saves periodically is flushed: an append-only file is already current, and a cache must not become persistent. */
+/* Only a server that saves periodically is flushed: an append-only file is as current as after a crash, and a cache must not become persistent. */
 static bool needs_flush(const struct api_cache *cache, const struct volume_group *group, const Model__Instance *instance) {
   const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
   const Model__ServiceSpec *running = instance_spec(cache, instance);
   if (instance->job || !status || status->phase != MODEL__PHASE__PHASE_RUNNING || redis_persistence_of(running) != REDIS_SAVES_PERIODICALLY)
+    return false;
+
+  if (!engine_of_service(running))
     return false;
 
   /* The deploy that sets `engine = "none"` to avoid a failing flush takes a checkpoint too. */
@@ -50,7 +53,9 @@ static const Model__Instance *next_instance(const struct snapshot_flush *flush, 
 static int start_command(struct snapshot_flush *flush, const Model__Instance *instance) {
   const struct engine *engine = engine_of_service(instance_spec(flush->call.ctx->cache, instance));
   AUTO(engine_command_fini) struct engine_command command = engine_command(engine, ENGINE_FLUSH, NULL, 0);
-  return engine_call_start(&flush->call, instance, &command, NS_PER_SEC * 60 * FLUSH_TIMEOUT_MINUTES);
+
+  flush->deadline = loop_now(flush->call.ctx->loop) + FLUSH_TIMEOUT;
+  return engine_call_start(&flush->call, instance, &command, FLUSH_TIMEOUT);
 }
 
 static int check_result(const struct snapshot_flush *flush, struct err *err) {
@@ -58,16 +63,14 @@ static int check_result(const struct snapshot_flush *flush, struct err *err) {
   if (call->output.has_exit_code && call->output.exit_code == EXIT_SUCCESS)
     return 0;
 
-  bool timed_out = !call->output.has_exit_code && call->failure.code == ERR_TIMEOUT;
-  if (timed_out)
-    return err_set(err, ERR_TIMEOUT, "database %s did not save its data within %d minutes: see its log", flush->instance, FLUSH_TIMEOUT_MINUTES);
-
   AUTO_FREE char *message = xasprintf("database %s could not save its data", flush->instance);
   AUTO_FREE char *quoted = engine_call_quote(call, flush->project, message);
-  if (!call->output.has_exit_code)
+  bool was_interrupted = !call->output.has_exit_code && loop_now(call->ctx->loop) < flush->deadline;
+  if (was_interrupted)
     return err_set(err, ERR_BUSY, "%s", quoted);
-  return err_set(err, ERR_UNPROCESSABLE, "%s. To copy only its files, first deploy `engine = \"none\"` in its [service.backup], without a rehearsal",
-                 quoted);
+
+  return err_set(err, ERR_UNPROCESSABLE,
+                 "%s; to copy only the database's files, first deploy `engine = \"none\"` in its [service.backup], without a rehearsal", quoted);
 }
 
 int snapshot_flush_advance(struct snapshot_flush *flush, struct err *err) {

@@ -10,6 +10,7 @@ struct snapshot_flush {
 
   struct api_smap started;        /* IDs of instances */
   char instance[INSTANCE_ID_MAX]; /* of the last command; "": there was none */
+  int64_t deadline;               /* of that command, by the loop's clock */
 };
 
 /* Flushes one database at a time. Returns 1 when all are done, 0 until the next call of `call.ended`, or -1. ERR_BUSY: a retry may succeed. */

@@ -157,7 +157,7 @@ static int end_live_copy(struct snapshot_run *run, struct err *err) {
   return begin_step(run, STEP_SEAL, err);
 }
 
-/* The flush follows the long first copy, so that little is written after it. A second copy keeps its files out of the pause. */
+/* The flush follows the long first copy, so that little is written after it. A second copy takes the saved files before the pause. */
 static int flush_databases(struct snapshot_run *run, struct err *err) {
   run->step = STEP_FLUSH;
   int rc = snapshot_flush_advance(&run->flush, err);

@@ -1,7 +1,7 @@
 /* Fills the copies of one snapshot, by running the snapshot tool (orca-agent/snapshots/snapshot_tool.h) on the nodes of its volumes.
  *
- * The steps are open, copy, flush, pause, finish, resume and seal. Each begins when all nodes have completed the previous one, so all writers are
- * paused while any node copies the last changes. An interrupted attempt starts over. Threads: the loop's. */
+ * The steps are open, copy, flush, copy again, pause, finish, resume and seal. Each begins when all nodes have completed the previous one, so all
+ * writers are paused while any node copies the last changes. An interrupted attempt starts over. Threads: the loop's. */
 #ifndef ORCA_APISERVER_CONTROLLERS_VOLUMES_SNAPSHOT_RUN_H
 #define ORCA_APISERVER_CONTROLLERS_VOLUMES_SNAPSHOT_RUN_H
 
