@@ -410,6 +410,15 @@ static bool pull_has_failed(const struct step *s) {
   return s->in->pull_error && (waits_for_images(s) || !may_start_target(s));
 }
 
+/* Writes ": " and the instance's last error, or "" if there is none. */
+static void format_detail(const struct rollout_instance *i, char text[ROLLOUT_TEXT]) {
+  *text = 0;
+  if (i->sidecar)
+    text_format_elided(text, ROLLOUT_TEXT, ": sidecar %s: %s", i->sidecar, i->detail);
+  else if (i->detail && *i->detail)
+    text_format_elided(text, ROLLOUT_TEXT, ": %s", i->detail);
+}
+
 static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
   if (pull_has_failed(s)) {
     text_format_elided(why, ROLLOUT_TEXT, "%s", s->in->pull_error);
@@ -425,6 +434,8 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
     text_format_elided(why, ROLLOUT_TEXT, "%s", s->in->withdrawn);
     return true;
   }
+
+  char detail[ROLLOUT_TEXT] = "";
   for (size_t k = 0; k < s->count && may_start_target(s); k++) {
     const struct rollout_instance *i = &s->list[k];
     if (!keeps_running(i) || !is_wanted(s, i))
@@ -435,9 +446,10 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
     }
     if (!crash_looping(i))
       continue;
-    text_format_elided(why, ROLLOUT_TEXT, "instance %" PRIu64 " %s (%" PRIu32 " attempts)%s%s", i->number,
-                       i->cannot_start ? "cannot be started" : "is crash-looping", i->restarts, i->detail && *i->detail ? ": " : "",
-                       i->detail ? i->detail : "");
+
+    format_detail(i, detail);
+    text_format_elided(why, ROLLOUT_TEXT, "instance %" PRIu64 " %s (%" PRIu32 " attempts)%s", i->number,
+                       i->cannot_start ? "cannot be started" : "is crash-looping", i->restarts, detail);
     return true;
   }
   if (s->count == 0 || s->rollout->held || s->rollout->awaits_dependency || s->rollout->canary_ready)
@@ -448,6 +460,9 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
     return false;
   }
   const struct rollout_instance *i = first_unavailable(s);
+  if (i)
+    format_detail(i, detail);
+
   if (waits_for_images(s))
     text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %s", s->in->policy.timeout_ms / 1000, IMAGE_WAIT_PHASE);
   else if (waits_for_node(s))
@@ -456,9 +471,9 @@ static bool has_failed(struct step *s, char why[ROLLOUT_TEXT]) {
     text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %s", s->in->policy.timeout_ms / 1000, s->blocker);
   else if (s->in->waiting)
     text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: %s", s->in->policy.timeout_ms / 1000, s->in->waiting);
-  else if (i && i->detail && *i->detail)
-    text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: instance %" PRIu64 ": %s", s->in->policy.timeout_ms / 1000, i->number,
-                       i->detail);
+  else if (i && *detail)
+    text_format_elided(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: instance %" PRIu64 "%s", s->in->policy.timeout_ms / 1000, i->number,
+                       detail);
   else if (i)
     snprintf(why, ROLLOUT_TEXT, "no progress for %" PRIu64 " s: instance %" PRIu64 " is not %s", s->in->policy.timeout_ms / 1000, i->number,
              !i->placed   ? "placed"

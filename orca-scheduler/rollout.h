@@ -99,8 +99,9 @@ struct rollout_instance {
   bool was_available;        /* was available at some time: later crashes do not fail the rollout */
   uint64_t min_ready_ms;     /* of its own revision */
   uint64_t drain_limit_ms;
-  const char *detail; /* the last known error; borrowed; may be NULL */
-  uint32_t replica;   /* see replica_numbers.h; 0: none */
+  const char *detail;  /* the last known error; borrowed; may be NULL */
+  const char *sidecar; /* whose error that is; borrowed; NULL: the instance's own */
+  uint32_t replica;    /* see replica_numbers.h; 0: none */
   /* Of a member. */
   uint32_t member;          /* 0: it is none */
   const char *node;         /* borrowed; for messages */

@@ -47,6 +47,7 @@ static void copy_instance(struct sched_state *to, const struct sched_service *se
   copy->ready_since_ms = from->ready_since_ms;
   copy->first_ready_ms = from->first_ready_ms;
   copy->unready_since_ms = from->unready_since_ms;
+  copy->sidecar_failed_ms = from->sidecar_failed_ms;
   copy->was_available = from->was_available;
   copy->evacuated = from->evacuated;
   copy->orphan = from->orphan;

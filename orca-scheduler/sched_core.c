@@ -32,6 +32,7 @@
 #include "orca-scheduler/sched_run.h"
 #include "orca-scheduler/successor.h"
 #include "orca-scheduler/volume_placement.h"
+#include "orca-scheduler/sidecar_failures.h"
 
 /* Defaults for an instance whose revision was deleted before this scheduler started. */
 #define GONE_MIN_READY_MS 5000
@@ -210,6 +211,13 @@ static void describe_surplus(struct sched_instance *instance, struct rollout_ins
   instance->was_leaving = ret->leaving;
 }
 
+/* A broken sidecar must not make an older instance look expendable, nor block a restart of the stable revision. */
+static bool is_of_new_revision(const struct sched_instance *instance) {
+  const struct sched_service *service = instance->service;
+  uint64_t revision = instance->record->revision;
+  return service->record && service->record->revision == revision && (!service->rollout || service->rollout->stable_revision != revision);
+}
+
 static void describe_instance(const struct sched_core *core, int64_t now, struct sched_instance *instance, struct rollout_instance *ret) {
   const Model__Instance *record = instance->record;
   const Model__InstanceStatus *status = sched_instance_status(instance);
@@ -275,6 +283,8 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
       dependencies_excuse_crashes(&core->state, instance->service, revision, now))
     instance->excused_restarts = ret->restarts;
   ret->excused_restarts = instance->excused_restarts;
+  if (status && !instance->was_available && is_of_new_revision(instance))
+    sidecar_failures_describe(status, instance->sidecar_failed_ms, now, ret);
   instance->was_available |= rollout_available(ret, now);
   ret->was_available = instance->was_available;
 }

@@ -15,6 +15,7 @@
 #include "common/cron/zone.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/sched_state_internal.h"
+#include "orca-scheduler/sidecar_failures.h"
 
 #define DRAIN_EXTRA_MS 5000u /* beyond the proxy's own time limit for a request */
 
@@ -506,6 +507,8 @@ void sched_state_put_status(struct sched_state *state, struct sched_service *ser
     instance->first_ready_ms = reported_ms < now ? reported_ms : now;
   if (!instance->first_ready_ms && status->completed)
     instance->first_ready_ms = now;
+  if (sidecar_failures_changed(old, status))
+    instance->sidecar_failed_ms = now;
   bool has_started = status->phase == MODEL__PHASE__PHASE_RUNNING || status->ended_ms;
   bool had_started = old && (old->phase == MODEL__PHASE__PHASE_RUNNING || old->ended_ms);
   if (ready != was_ready || anew || has_started != had_started || status->completed != (old && old->completed) ||

@@ -39,6 +39,7 @@ struct sched_instance {
   Model__InstanceStatus *status;          /* NULL: its agent has not reported it, or has removed it */
   int64_t ready_since_ms, first_ready_ms; /* by the scheduler's own clock where it saw the change; 0: not ready, never was */
   int64_t unready_since_ms;               /* when it saw the end of its readiness; 0: it is ready, or was not seen to be */
+  int64_t sidecar_failed_ms;              /* when it last saw a sidecar fail, or restart after that */
   bool was_reported;                      /* this scheduler has seen a status of it */
   bool on_hold;                           /* of a job: not placed while another instance of the job may still run */
   bool being_deleted;                     /* of a job: this step deletes its record */

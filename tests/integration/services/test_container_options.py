@@ -138,6 +138,20 @@ command = ["/bin/sh", "-c", 'echo "got $0"; exec sleep 9999', "${secrets.WORD}"]
     wait_for(lambda: not c.containers("weak/vpn"), message="its containers are gone")
 
 
+@pytest.mark.long
+def test_a_new_sidecar_that_keeps_crashing_fails_the_deploy(c):
+    def with_worker(script):
+        sidecar = f'[[service.containers]]\nname = "worker"\nimage = "{IMAGE}"\nstop_signal = "SIGKILL"\ncommand = ["/bin/sh", "-c", "{script}"]\n'
+        return f'[[service]]\nname = "web"\nimage = "{IMAGE}"\nstop_signal = "SIGKILL"\ncommand = ["sleep", "9999"]\n{sidecar}'
+
+    c.deploy("side", with_worker("exec sleep 9999"))
+    old = container(c, "side/web", "worker")["Id"]
+
+    failed = c.deploy("side", with_worker("sleep 1; exit 3"), check=False, timeout=200)
+    assert failed.returncode == 1 and "sidecar worker: exit code 3" in failed.stdout + failed.stderr, failed
+    assert docker("inspect", "-f", "{{.State.Running}}", old).strip() == "true"
+
+
 def status_of_host(key):
     with open("/proc/self/status") as lines:
         return next(line.split()[1:] for line in lines if line.startswith(key + ":"))
