@@ -81,6 +81,8 @@ def test_a_dropped_table_comes_back_from_s3(databases, tmp_path):
         databases.ctl("secrets set SINGLE_S3_SECRET_KEY a-secret-of-the-test -p shop")
         databases.ctl("deploy shop/single 2>&1")
         drop_and_recover(databases, "single")
+
+    databases.sql("create table unarchived ()", "single")  # an idle database contacts its bucket only twice an hour
     wait_for(lambda: "shop/single" in databases.ctl("alerts list"), 300, every=2, message="a dead target raises an alert")
     databases.ctl("stop shop/single shop/single-restored shop/db-restored")
 
