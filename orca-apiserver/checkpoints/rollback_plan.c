@@ -33,9 +33,9 @@ const Model__Checkpoint *rollback_choose_checkpoint(const struct api_cache *cach
   const Model__Checkpoint *latest = checkpoint_latest(cache, project, name);
   if (!id && !latest) {
     const char *remedy = spec_takes_checkpoints(api_service_spec(cache, service))
-                             ? "deploys take one if its data is in volumes, or in `host_paths` of [service.backup], which cannot list `shared` mounts"
+                             ? "a deploy takes one only if there already is data in volumes, or in `host_paths` of [service.backup]"
                              : "set `checkpoint = true` in [service.deploy] to take one before each deploy";
-    err_set(err, ERR_NOT_FOUND, "%s/%s has no checkpoint: %s, or restore a backup", project, name, remedy);
+    err_set(err, ERR_NOT_FOUND, "%s/%s has no checkpoint: %s. For now, restore a backup", project, name, remedy);
     return NULL;
   }
 

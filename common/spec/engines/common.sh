@@ -67,7 +67,7 @@ is_newly_initialized() {
 check_data_directory() {
   directory=$({ connect && data_directory; } 2>/dev/null) || return 0
   is_newly_initialized "$directory" || return 0
-  fail "the server has initialized a new database in $directory. Deploy with the data directory and mounts that the backup was made with"
+  fail "the server has initialized a new database in $directory. Deploy with the data directory and mounts that the data was written with"
 }
 
 await_server() {

@@ -211,7 +211,7 @@ check_restore() {
 
   ignored=$(find_data_file "$@")
   [ -z "$ignored" ] ||
-    fail "the server has started empty in $directory, and has ignored $ignored. Deploy with the dir, file names and mounts that the backup was made with"
+    fail "the server has started empty in $directory, and has ignored $ignored. Deploy with the dir, file names and mounts that the data was written with"
 
   # This is no failure: a backup without a flush has no files if the server had never saved.
   if is_newly_initialized "$directory"; then unable "the server has started empty: the backup has no files for $directory"; fi
