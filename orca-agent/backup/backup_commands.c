@@ -12,6 +12,7 @@
 #include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
 #include "orca-agent/snapshots/mirror_tree.h"
+#include "orca-agent/tools/tool_container.h"
 
 #define STEP(name) KEEPER__STEP_KIND__STEP_##name
 #define WORK(name) NODE__BACKUP_WORK__WORK_##name
@@ -258,6 +259,16 @@ static void add_unlock(struct backup_command *c, const Node__BackupTask *task, c
   add_words(c, "-type f -delete");
 }
 
+static void add_sync(struct backup_command *c, const Node__BackupTask *task) {
+  if (task->postgres_member) {
+    add_words(c, TOOL_CONTAINER_AGENT " snapshot finish-restore - " BACKUP_RESTORE_ROOT "/volumes");
+    return;
+  }
+
+  add_words(c, "sync --file-system");
+  add_volume_paths(c, task);
+}
+
 void backup_command_init(struct backup_command *c, const Node__BackupTask *task, const Keeper__BackupStep *step) {
   char **hook = NULL;
   *c = (struct backup_command){.timeout_ms = LONGEST_MS};
@@ -290,8 +301,7 @@ void backup_command_init(struct backup_command *c, const Node__BackupTask *task,
     add_words(c, "-mindepth 1 -delete");
     break;
   case STEP(SYNC):
-    add_words(c, "sync --file-system");
-    add_volume_paths(c, task);
+    add_sync(c, task);
     break;
   default:
     add_restic_step(c, task, step);

@@ -94,6 +94,8 @@ json_t *backup_container_json(const struct backup_context *ctx, const Node__Back
     return NULL;
   if (task->cluster && task->images && task->images->n_ids)
     json_array_append_new(mounts, tool_container_bind(image_backup_directory(ctx->image_backup), "/volumes/cluster/images", true));
+  if (task->postgres_member)
+    tool_container_bind_agent(mounts);
   /* DAC_OVERRIDE: files of volumes, and a target's folder, may be any user's. What is not to be changed is mounted read-only. */
   json_t *capabilities = fills ? json_pack("[s, s, s, s]", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID") : json_pack("[s]", "DAC_OVERRIDE");
   json_t *host = json_pack("{s:{s:s, s:s*, s:s*}, s:o}", "Tmpfs", "/tmp", "", "/volumes/cluster", task->cluster ? "" : NULL, BACKUP_RESTORE_ROOT,

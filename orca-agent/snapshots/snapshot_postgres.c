@@ -9,6 +9,8 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 
+#define SUPPORTS_ROLLBACK "supports-rollback" /* a file that the member image creates */
+
 static bool has_file(const char *volume, const char *name) {
   struct stat st;
   AUTO_FREE char *path = xasprintf("%s/%s", volume, name);
@@ -41,7 +43,7 @@ int snapshot_postgres_seal(const char *volume, struct err *err) {
 }
 
 int snapshot_postgres_check_image(const char *volume, struct err *err) {
-  if (has_file(volume, "supports-rollback"))
+  if (has_file(volume, SUPPORTS_ROLLBACK))
     return 0;
 
   return err_set(err, ERR_UNSUPPORTED,
@@ -55,4 +57,8 @@ int snapshot_postgres_request_rollback(const char *volume, struct err *err) {
     return remove_entry(volume, "etcd", err);
 
   return put_marker(volume, "etcd", err);
+}
+
+int snapshot_postgres_finish_restore(const char *volume, struct err *err) {
+  return has_file(volume, SUPPORTS_ROLLBACK) ? snapshot_postgres_request_rollback(volume, err) : 0;
 }

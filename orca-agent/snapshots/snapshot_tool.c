@@ -132,17 +132,24 @@ static int copy_paused(const char *from, const char *to, struct err *err) {
   return pass.disturbed ? SNAPSHOT_TOOL_CHANGED : SNAPSHOT_TOOL_OK;
 }
 
-static int visit_databases(const char *root, int (*visit)(const char *volume, struct err *err), struct err *err) {
+typedef int visit_fn(const char *volume, struct err *err);
+
+/* Visits the volumes whose directory's name contains `part`. */
+static int visit_matching(const char *root, const char *part, visit_fn *visit, struct err *err) {
   AUTO(close_directory) DIR *directory = opendir(root);
   if (!directory)
     return err_errno(err, errno, "%s", root);
 
   for (const struct dirent *entry; (errno = 0, entry = readdir(directory));) {
     AUTO_FREE char *path = xasprintf("%s/%s", root, entry->d_name);
-    if (strstr(entry->d_name, SNAPSHOT_DATABASE_SUFFIX) && visit(path, err) < 0)
+    if (*entry->d_name != '.' && strstr(entry->d_name, part) && visit(path, err) < 0)
       return -1;
   }
   return errno ? err_errno(err, errno, "%s", root) : 0;
+}
+
+static int visit_databases(const char *root, visit_fn *visit, struct err *err) {
+  return visit_matching(root, SNAPSHOT_DATABASE_SUFFIX, visit, err);
 }
 
 static int seal(const char *from, const char *to, struct err *err) {
@@ -222,6 +229,14 @@ static int restore(const char *from, const char *to, struct err *err) {
   return visit_volumes(to, NULL, err);
 }
 
+static int finish_restore(const char *from, const char *to, struct err *err) {
+  (void)from;
+  if (visit_matching(to, "", snapshot_postgres_finish_restore, err) < 0)
+    return -1;
+
+  return visit_volumes(to, NULL, err);
+}
+
 static int abandon(const char *from, const char *to, struct err *err) {
   char mark[COPY_MARK_MAX];
   if (mirror_clear(to, err) < 0)
@@ -254,6 +269,7 @@ int snapshot_tool_main(const char *work, const char *from, const char *argument)
                   {"seal", seal},
                   {"seal-for-rollback", seal_for_rollback},
                   {"restore", restore},
+                  {"finish-restore", finish_restore},
                   {"fits", check_fits},
                   {"watch", watch_space},
                   {"abandon", abandon},

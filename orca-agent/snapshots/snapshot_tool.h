@@ -7,6 +7,7 @@
  *   seal FROM TO          prepares the copies of databases (snapshot_postgres.h), and flushes TO
  *   seal-for-rollback …   also checks that the databases could be rolled back
  *   restore FROM TO       copies a snapshot for a rollback, and flushes TO
+ *   finish-restore - TO   prepares the restored backup of a PostgreSQL member, and flushes TO
  *   fits FROM BYTES       checks that FROM's disk has space for so many bytes; 0: for another copy of FROM
  *   watch FROM SECONDS    fails as soon as FROM's disk is running out of space. With SECONDS:DEVICE, exits at once if FROM is on that device
  *   abandon FROM TO       empties TO, and prints a mark

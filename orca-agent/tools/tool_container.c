@@ -11,7 +11,6 @@
 #include "orca-agent/docker/docker_mount.h"
 
 #define IMAGE "orca-empty:1"
-#define AGENT "/orca-agent"
 #define QUICK (60 * NS_PER_SEC)
 
 struct tool {
@@ -29,19 +28,24 @@ json_t *tool_container_bind(const char *source, const char *target, bool read_on
   return json_pack("{s:s, s:s, s:s, s:b}", "Type", "bind", "Source", source, "Target", target, "ReadOnly", read_only);
 }
 
+void tool_container_bind_agent(json_t *mounts) {
+  char self[PATH_MAX] = "";
+  if (readlink("/proc/self/exe", self, sizeof self - 1) > 0) /* else Docker says that the program is missing */
+    json_array_append_new(mounts, tool_container_bind(self, TOOL_CONTAINER_AGENT, true));
+}
+
 json_t *tool_container_json(const struct agent_core *core, const char *program, json_t *args, json_t *mounts, json_t *host) {
   static const char *const folders[] = {"/usr", "/lib", "/lib64", "/etc/ssl"};
-  char self[PATH_MAX] = "";
   for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
     if (access(folders[i], F_OK) == 0)
       json_array_append_new(mounts, tool_container_bind(folders[i], folders[i], true));
-  if (!program && readlink("/proc/self/exe", self, sizeof self - 1) > 0) /* else Docker says that the program is missing */
-    json_array_append_new(mounts, tool_container_bind(self, AGENT, true));
+  if (!program)
+    tool_container_bind_agent(mounts);
   json_t *config = json_pack("{s:o, s:s, s:b, s:[s], s:[s]}", "Mounts", mounts, "NetworkMode", "none", "ReadonlyRootfs", 1, "CapDrop", "ALL",
                              "SecurityOpt", "no-new-privileges");
   json_object_update_new(config, host);
-  return json_pack("{s:s, s:[s], s:o, s:s, s:{s:s}, s:o}", "Image", IMAGE, "Entrypoint", program ? program : AGENT, "Cmd", args, "User", "0:0",
-                   "Labels", AGENT_LABEL_CLUSTER, core->cluster_id, "HostConfig", config);
+  return json_pack("{s:s, s:[s], s:o, s:s, s:{s:s}, s:o}", "Image", IMAGE, "Entrypoint", program ? program : TOOL_CONTAINER_AGENT, "Cmd", args,
+                   "User", "0:0", "Labels", AGENT_LABEL_CLUSTER, core->cluster_id, "HostConfig", config);
 }
 
 static void finish(struct tool *t, const char *error) {

@@ -7,8 +7,12 @@
 
 #include "orca-agent/context.h"
 
+#define TOOL_CONTAINER_AGENT "/orca-agent"
+
 json_t *tool_container_bind(const char *source, const char *target, bool read_only); /* an item of `mounts` */
 json_t *tool_container_volume(const char *name, const char *target);                 /* likewise; the volume must exist */
+/* Makes the agent's program available to a container that starts another program. */
+void tool_container_bind_agent(json_t *mounts);
 /* The body for a program that runs as root without capabilities; program NULL: the agent's own. host: members of HostConfig that are added or
  * replaced. Takes args, mounts and host. */
 json_t *tool_container_json(const struct agent_core *core, const char *program, json_t *args, json_t *mounts, json_t *host);

@@ -9,6 +9,7 @@
 #include "common/crypto/crypto.h"
 #include "common/spec/engines/backup_rules.h"
 #include "common/spec/members.h"
+#include "common/spec/postgres_version.h"
 #include "common/spec/sandbox_name.h"
 #include "orca-apiserver/controllers/backups/backup_images.h"
 #include "orca-apiserver/state/volumes/image_volume_lookup.h"
@@ -250,6 +251,13 @@ static int add_access(const struct api_cache *cache, const struct keyring *ring,
   return add_repositories(cache, ring, o, task, err);
 }
 
+/* The members are backed up one after another, so a replica's backup can have WAL that the primary's lacks. */
+static bool restores_postgres_member(const struct backup_order *o, const struct backup_subject *subject) {
+  if (o->work != WORK(RESTORE) || project_is_sandbox(o->project) || *PB_STR(o->backup->restore->to))
+    return false;
+  return subject->service && subject->service->replicas > 1 && postgres_runs_patroni(subject->spec);
+}
+
 Node__BackupTask *backup_task(const struct api_cache *cache, const struct keyring *ring, const struct backup_order *o, struct err *err) {
   struct backup_subject subject;
   Node__BackupTask *task = pb_new(&node__backup_task__descriptor);
@@ -257,6 +265,7 @@ Node__BackupTask *backup_task(const struct api_cache *cache, const struct keyrin
   PB_SET(task, work, o->work);
   PB_SET(task, cluster, is_cluster(o->project) && o->work == WORK(BACKUP));
   PB_SET(task, check_first, o->work == WORK(BACKUP) && backup_repository_is_suspect(cache, o->project, o->service));
+  PB_SET(task, postgres_member, restores_postgres_member(o, &subject));
   task->images = task->cluster ? backup_images_wanted(cache) : NULL;
   task->project = xstrdup(o->project);
   task->service = xstrdup(o->service);

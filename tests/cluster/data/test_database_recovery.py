@@ -1,4 +1,5 @@
 """Restores to a point in time, upgrades, and the way from a single PostgreSQL to three members."""
+import concurrent.futures
 import json
 import time
 
@@ -135,7 +136,15 @@ def test_members_without_an_archive_are_restored_together(databases):
     databases.ctl("deploy shop/plain 2>&1")
     databases.wait_until_well("plain")
     databases.sql("create table orders as select 7 as id", "plain")
-    databases.ctl("backup create shop/plain")
+    databases.sql("create table ticks (id serial)", "plain")
+
+    # Members are backed up in turn, so with these writes a replica's backup is ahead of the primary's.
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        backup = pool.submit(databases.ctl, "backup create shop/plain")
+        while not backup.done():
+            databases.sql("insert into ticks default values", "plain")
+            time.sleep(2)
+        backup.result()
     databases.sql("drop table orders", "plain")
     assert "orcactl stop shop/plain" in databases.ctl("backup restore shop/plain --yes 2>&1; test $? = 1")
 
@@ -143,3 +152,9 @@ def test_members_without_an_archive_are_restored_together(databases):
         databases.ctl(f"{command} shop/plain 2>&1")
     databases.wait_until_well("plain")
     assert databases.sql("select id from orders", "plain") == "7"
+
+    databases.sql("insert into ticks values (-1)", "plain")
+    ticks = databases.sql("select count(*), sum(id) from ticks", "plain")
+    for member in ("plain-1", "plain-2", "plain-3"):
+        query = f"exec shop/plain -- sh -c 'PGPASSWORD=$POSTGRES_PASSWORD psql -XAt -h {member} -U postgres -c \"select count(*), sum(id) from ticks\"'"
+        wait_for(lambda query=query: databases.ctl(query) == ticks, 30, every=1, message=f"{member} has the primary's rows")

@@ -186,6 +186,16 @@ def test_a_database_is_sealed_only_as_a_primary_and_rolled_back_only_with_a_new_
     assert run("seal").returncode == OK and sorted(os.listdir(volume)) == ["data", "only-copy"]
 
 
+def test_a_restored_member_gets_a_rollback_request_if_its_image_supports_that(trees):
+    for volume in ("current", "outdated"):
+        for name in ("data", "etcd"):
+            (trees.copy.with_name(volume) / name).mkdir(parents=True)
+    (trees.copy.with_name("current") / "supports-rollback").touch()
+
+    assert trees.run("finish-restore") == OK
+    assert (trees.copy.with_name("current") / "etcd").is_file() and (trees.copy.with_name("outdated") / "etcd").is_dir()
+
+
 def test_a_database_is_measured_without_the_other_volumes(trees):
     database = trees.source.with_name("pg@1+postgres")
     database.mkdir()

@@ -62,6 +62,12 @@ def test_without_etcd_only_the_one_former_primary_starts():
     assert plan_unknown_database(empty(1, data="standby"), {}, True).action == "start"
 
 
+def test_a_replica_that_was_not_restored_does_not_wait_for_restored_members():
+    restored = [Facts(name, EtcdState(FOUNDERS[name]), "standby", rolling_back=True) for name in ("db-2", "db-3")]
+    assert "accept" in plan_unknown_database(empty(1, data="standby"), peers(*restored), True).why
+    assert "complete the data rollback" in plan_unknown_database(empty(1), peers(*restored), True).why
+
+
 def test_empty_members_create_no_database_after_a_rollback(monkeypatch):
     monkeypatch.setattr(member.etcd, "Etcd", lambda _: None)
     monkeypatch.setattr(member.etcd, "knows_database", lambda _: False)

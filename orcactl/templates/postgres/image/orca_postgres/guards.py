@@ -91,7 +91,7 @@ def plan_unknown_database(me: Facts, peers: Peers, is_first: bool, was_rolled_ba
         return Plan("create") if is_first else Plan("wait", "waiting until the first member has created the database")
     if len(primaries) == 1:
         return Plan("start") if primaries == [me.name] else Plan("wait", f"waiting for {primaries[0]}, which was the primary")
-    if any(one.rolling_back for one in holders):
+    if me.data == "none" and any(one.rolling_back for one in holders):  # they would wait for a member with data
         return Plan("wait", "waiting for another member to complete the data rollback")
     return Plan("wait", f"etcd has lost its data, and it is not known which of {', '.join(one.name for one in holders)} has all commits: "
                 "restore the archive, or run `orca-postgres accept` on the member whose data you want to keep")
