@@ -30,9 +30,9 @@
 #include "orca-scheduler/sched_copy.h"
 #include "orca-scheduler/sched_jobs.h"
 #include "orca-scheduler/sched_run.h"
+#include "orca-scheduler/sidecar_failures.h"
 #include "orca-scheduler/successor.h"
 #include "orca-scheduler/volume_placement.h"
-#include "orca-scheduler/sidecar_failures.h"
 
 /* Defaults for an instance whose revision was deleted before this scheduler started. */
 #define GONE_MIN_READY_MS 5000

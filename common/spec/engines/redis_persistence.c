@@ -4,37 +4,48 @@
 
 #include "common/spec/engines/engine.h"
 
-/* A shell command has the setting as an option, or as a line of an inline configuration file. */
-static bool starts_setting(const char *script, const char *at) {
+/* `prefix` is "--" for an option, or a newline for a line of an inline configuration file. */
+static bool has_prefix(const char *script, const char *at, const char *prefix) {
   while (at > script && at[-1] == ' ')
     at--;
-  return at - script >= 2 && (at[-1] == '\n' || strncmp(at - 2, "--", 2) == 0);
+
+  size_t len = strlen(prefix);
+  return (size_t)(at - script) >= len && strncmp(at - len, prefix, len) == 0;
 }
 
-/* Returns the text from the start of the setting's last value, which overrides earlier ones, or NULL. */
-static const char *last_value(const Model__ServiceSpec *spec, const char *name) {
+/* Returns the text from the start of the setting's last value, or NULL. */
+static const char *last_value(const Model__ServiceSpec *spec, const char *prefix, const char *name) {
   const char *value = NULL;
   size_t len = strlen(name);
 
   for (size_t i = 0; i < spec->n_command; i++) {
     const char *word = spec->command[i];
-    if (i + 1 < spec->n_command && strncmp(word, "--", 2) == 0 && strcmp(word + 2, name) == 0)
-      value = spec->command[i + 1];
+    for (const char *at = word; (at = strstr(at, name)); at += len) {
+      if (!has_prefix(word, at, prefix))
+        continue;
 
-    for (const char *at = word; (at = strstr(at, name)); at += len)
-      if (at[len] == ' ' && starts_setting(word, at))
+      if (at[len] == ' ')
         value = at + len + strspn(at + len, " ");
+      else if (!at[len] && i + 1 < spec->n_command)
+        value = spec->command[i + 1];
+    }
   }
   return value;
 }
 
+/* Options override the configuration file. */
+static const char *setting(const Model__ServiceSpec *spec, const char *name) {
+  const char *option = last_value(spec, "--", name);
+  return option ? option : last_value(spec, "\n", name);
+}
+
 bool redis_disables_saving(const Model__ServiceSpec *spec) {
-  const char *value = last_value(spec, "save");
+  const char *value = setting(spec, "save");
   return value && (!*value || strncmp(value, "\"\"", 2) == 0 || strncmp(value, "''", 2) == 0);
 }
 
 static bool appends_writes(const Model__ServiceSpec *spec) {
-  const char *value = last_value(spec, "appendonly");
+  const char *value = setting(spec, "appendonly");
   return value && strncmp(value + strspn(value, "\"'"), "yes", 3) == 0;
 }
 

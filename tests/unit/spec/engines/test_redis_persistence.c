@@ -48,6 +48,7 @@ static void an_inline_configuration_counts(void **state) {
   (void)state;
   assert_int_equal(persistence("redis:7", "'sh', '-c', \"redis-server - <<END\\n  appendonly yes\\nEND\""), REDIS_APPENDS_WRITES);
   assert_int_equal(persistence("redis:7", "'sh', '-c', \"redis-server - <<END\\n# appendonly yes\\nEND\""), REDIS_SAVES_PERIODICALLY);
+  assert_int_equal(persistence("redis:7", "'sh', '-c', \"redis-server - --appendonly no <<END\\nappendonly yes\\nEND\""), REDIS_SAVES_PERIODICALLY);
 }
 
 static void a_server_with_engine_none_is_recognized(void **state) {
