@@ -60,5 +60,12 @@ int snapshot_postgres_request_rollback(const char *volume, struct err *err) {
 }
 
 int snapshot_postgres_finish_restore(const char *volume, struct err *err) {
-  return has_file(volume, SUPPORTS_ROLLBACK) ? snapshot_postgres_request_rollback(volume, err) : 0;
+  if (!has_file(volume, SUPPORTS_ROLLBACK))
+    return 0;
+  if (remove_entry(volume, SNAPSHOT_POSTGRES_ONLY_COPY, err) < 0)
+    return -1;
+  if (put_marker(volume, "from-backup", err) < 0)
+    return -1;
+
+  return snapshot_postgres_request_rollback(volume, err);
 }

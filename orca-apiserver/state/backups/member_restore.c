@@ -15,12 +15,19 @@ static bool replaces_data(const struct api_cache *cache, const Model__Backup *ba
 int member_restore_check(const struct api_cache *cache, Model__Backup *backup, struct err *err) {
   const Model__Service *service = api_cache_service(cache, backup->project, backup->service, NULL);
   const Model__ServiceSpec *spec = api_service_spec(cache, service);
-  if (!spec || !spec->identity || service->replicas < 2 || !replaces_data(cache, backup) || service->stopped)
+  if (!spec || !spec->identity || service->replicas < 2 || !replaces_data(cache, backup))
     return 0;
+
+  if (service->stopped) {
+    if (postgres_runs_patroni(spec))
+      backup->restore->note = xstrdup("a member that keeps its data undoes the restore: restore all members, or run `orcactl volume reset` on the "
+                                      "volume of a member without a backup");
+    return 0;
+  }
 
   AUTO_FREE char *id = xasprintf("%s/%s", service->project, service->name);
   AUTO_FREE char *remedy = xasprintf("`orcactl stop %s`, `orcactl backup restore %s` and `orcactl start %s`", id, id, id);
-  if (postgres_has_members(spec))
+  if (postgres_runs_patroni(spec))
     return err_set(err, ERR_CONFLICT, "the other members would undo the restore by replication: run %s", remedy);
 
   backup->restore->note = xasprintf("the other members keep running. If they replicate, they undo the restore: then run %s", remedy);

@@ -5,7 +5,7 @@ import time
 
 import pytest
 from certificates import Authority
-from databases.cluster import CLUSTER, FILE, Databases
+from databases.cluster import CLUSTER, FILE, Databases, cut_power
 from machines import Machines
 from orca import wait_for
 from servers.s3_server import S3Server
@@ -158,3 +158,28 @@ def test_members_without_an_archive_are_restored_together(databases):
     for member in ("plain-1", "plain-2", "plain-3"):
         query = f"exec shop/plain -- sh -c 'PGPASSWORD=$POSTGRES_PASSWORD psql -XAt -h {member} -U postgres -c \"select count(*), sum(id) from ticks\"'"
         wait_for(lambda query=query: databases.ctl(query) == ticks, 30, every=1, message=f"{member} has the primary's rows")
+
+
+def drop_and_restore(databases):
+    databases.sql("drop table orders", "plain")
+    databases.ctl("stop shop/plain 2>&1")
+    return databases.ctl("backup restore shop/plain --yes 2>&1")
+
+
+def test_an_emptied_member_copies_the_restored_data(databases):
+    assert "orcactl volume reset" in drop_and_restore(databases)
+    databases.ctl("volume reset shop/plain-data-17@1 --yes 2>&1")
+
+    databases.ctl("start shop/plain 2>&1")
+    databases.wait_until_well("plain")
+    assert databases.sql("select id from orders", "plain") == "7"
+
+
+def test_two_restored_members_start_without_the_third(databases):
+    drop_and_restore(databases)
+    cut_power(databases.nodes["n3"])
+    databases.away.add("n3")
+    databases.ctl("start shop/plain 2>&1")
+    wait_for(lambda: databases.ctl("db shell shop/plain -- -XqAt -c 'select id from orders'", check=False) == "7", 240, every=2,
+             message="the restored table is readable")
+    databases.sql("insert into orders values (8)", "plain")

@@ -46,6 +46,29 @@ def test_the_only_copy_needs_a_majority_of_empty_members():
         assert plan(me, majority | {"db-2": Facts("db-2", EtcdState("b"), "standby")}, True).action == "wait"
 
 
+def restored(number, position, founders=("db-1", "db-2")):
+    etcd = EtcdState(str(number), "token" if founders else "", {name: name[-1] for name in founders})
+    return Facts(f"db-{number}", etcd, "standby", rolling_back=True, from_backup=True, wal_position=[1, position, 1])
+
+
+def test_a_majority_of_restored_members_founds_etcd():
+    me, other = restored(1, 5, ()), restored(2, 6, ())
+    assert plan_empty_etcd(me, {"db-2": other, "db-3": None}, True).founders == {"db-1": "1", "db-2": "2"}
+    assert plan_empty_etcd(me, {"db-2": other, "db-3": None}, False).action == "wait"
+    assert plan_empty_etcd(me, {"db-2": Facts("db-2", EtcdState("2"), "standby"), "db-3": None}, True).action == "wait"
+
+
+def test_only_the_founder_with_the_most_wal_completes_a_restore():
+    first, second, late = restored(1, 5), restored(2, 6), restored(3, 7)
+    for third in (None, late):
+        assert plan_rollback(first, {"db-2": second, "db-3": third}).action == "wait"
+        assert plan_rollback(second, {"db-1": first, "db-3": third}).action == "start"
+
+    assert plan_rollback(late, {"db-1": first, "db-2": second}).action == "wait"
+    assert plan_rollback(first, {"db-2": None, "db-3": late}).action == "wait"
+    assert plan_rollback(first, {"db-2": None, "db-3": late}, is_accepted=True).action == "start"
+
+
 def test_a_member_leaves_an_etcd_that_the_majority_never_joined():
     founders = {"db-1": "a", "db-2": "b", "db-3": "c"}
     first, second = (Facts(name, EtcdState(founders[name], "majority", {"db-1": "a", "db-2": "b"})) for name in ("db-1", "db-2"))

@@ -194,6 +194,7 @@ def test_a_restored_member_gets_a_rollback_request_if_its_image_supports_that(tr
 
     assert trees.run("finish-restore") == OK
     assert (trees.copy.with_name("current") / "etcd").is_file() and (trees.copy.with_name("outdated") / "etcd").is_dir()
+    assert (trees.copy.with_name("current") / "from-backup").exists()
 
 
 def test_a_database_is_measured_without_the_other_volumes(trees):

@@ -1,8 +1,8 @@
 """When a member may begin something new. Pure functions.
 
 etcd and Patroni both take an empty folder for a new cluster. After the loss of a disk that would give a second etcd, or an empty database beside the
-real one. So members ask each other what they have, and begin anew only if all have answered. The exception is a member with the only copy
-of a snapshot, which needs a majority."""
+real one. So members ask each other what they have, and begin anew only if all have answered. The exceptions are a member with the only copy
+of a snapshot, and a member that was restored from a backup. They need a majority."""
 from dataclasses import dataclass, field
 from typing import Literal, Optional
 
@@ -22,6 +22,7 @@ class Facts:
     etcd_healthy: bool = False
     marker: str = ""  # what it has written into the archive's folder
     rolling_back: bool = False  # its data is from a snapshot, and must not start as it is
+    from_backup: bool = False  # that snapshot is a backup, which has no claim to the last commit
     wal_position: list[int] = field(default_factory=list)  # of that data; empty until it is known
 
 
@@ -41,15 +42,15 @@ def _silent(peers: Peers) -> Optional[Plan]:
     return Plan("wait", f"waiting for a response from {', '.join(names)}") if names else None
 
 
-def _silent_unless_empty(peers: Peers, has_only_copy: bool) -> Optional[Plan]:
+def _silent_unless_majority(peers: Peers, majority_suffices: bool) -> Optional[Plan]:
     responding = [peer for peer in peers.values() if peer]
     is_majority = len(responding) + 1 > (len(peers) + 1) // 2
-    if has_only_copy and is_majority and all(peer.data == "none" for peer in responding):
+    if majority_suffices and is_majority and all(peer.data == "none" or peer.from_backup for peer in responding):
         return None
     return _silent(peers)
 
 
-def plan_empty_etcd(me: Facts, peers: Peers, has_only_copy: bool = False) -> Plan:
+def plan_empty_etcd(me: Facts, peers: Peers, majority_suffices: bool = False) -> Plan:
     started = [peer for peer in peers.values() if peer and peer.etcd.token]
     for peer in started:
         if peer.etcd.founders.get(me.name) == me.etcd.nonce:
@@ -62,7 +63,7 @@ def plan_empty_etcd(me: Facts, peers: Peers, has_only_copy: bool = False) -> Pla
 
     # An unreachable member joins later. As a founder, it would hold etcd at cluster version 3.0, which Patroni cannot use.
     founders = {one.name: one.etcd.nonce for one in [me, *peers.values()] if one}
-    return _silent_unless_empty(peers, has_only_copy) or Plan("found", founders=founders)
+    return _silent_unless_majority(peers, majority_suffices) or Plan("found", founders=founders)
 
 
 def etcd_is_abandoned(me: Facts, peers: Peers) -> bool:
@@ -91,15 +92,24 @@ def plan_unknown_database(me: Facts, peers: Peers, is_first: bool, was_rolled_ba
         return Plan("create") if is_first else Plan("wait", "waiting until the first member has created the database")
     if len(primaries) == 1:
         return Plan("start") if primaries == [me.name] else Plan("wait", f"waiting for {primaries[0]}, which was the primary")
-    if me.data == "none" and any(one.rolling_back for one in holders):  # they would wait for a member with data
+    if me.data == "none" and any(one.rolling_back for one in holders):  # a rollback waits for any member with other data
         return Plan("wait", "waiting for another member to complete the data rollback")
     return Plan("wait", f"etcd has lost its data, and it is not known which of {', '.join(one.name for one in holders)} has all commits: "
                 "restore the archive, or run `orca-postgres accept` on the member whose data you want to keep")
 
 
-def plan_rollback(me: Facts, peers: Peers, has_only_copy: bool = False) -> Plan:
+def plan_rollback(me: Facts, peers: Peers, has_only_copy: bool = False, is_accepted: bool = False) -> Plan:
     """The members may have stopped during a switchover, so their roles mean nothing. The one with the most WAL has every acknowledged commit."""
-    silent = _silent_unless_empty(peers, has_only_copy)
+    if is_accepted and any(me.wal_position):
+        return Plan("start")
+
+    # All members agree on etcd's founders. If each ignored whoever is silent at the moment, two of them could start.
+    if me.from_backup and me.name not in me.etcd.founders:
+        return Plan("wait", "waiting for the members that started first to complete the data rollback")
+    if me.from_backup:
+        peers = {name: peer for name, peer in peers.items() if name in me.etcd.founders}
+
+    silent = _silent_unless_majority(peers, has_only_copy)
     if silent:
         return silent
     if not any(me.wal_position):

@@ -76,6 +76,7 @@ class Member:
         facts = guards.Facts(self.settings.name, self.etcd.state, etcd_healthy=self.etcd_healthy, marker=self.marker)
         if rollback.PENDING.exists():
             facts.data, facts.rolling_back, facts.wal_position = "standby", True, self.wal_position
+            facts.from_backup = rollback.FROM_BACKUP.exists()
         elif has_data():
             facts.data = "standby" if (DATA / "standby.signal").exists() or (DATA / "backup_label").exists() else "primary"
         return facts
@@ -106,7 +107,8 @@ class Member:
         if self.etcd.state.token:
             return self.etcd.resume()
         peers = self.peers()
-        plan = guards.plan_empty_etcd(self.facts(), peers, rollback.ONLY_COPY.exists() and time.monotonic() > self.peer_deadline)
+        may_skip_peers = rollback.ONLY_COPY.exists() or rollback.FROM_BACKUP.exists()
+        plan = guards.plan_empty_etcd(self.facts(), peers, may_skip_peers and time.monotonic() > self.peer_deadline)
         has_primary = any(one and one.data == "primary" for one in [self.facts(), *peers.values()])
         if plan.action == "found" and self.patroni_process and peers and not has_primary:
             raise Failure("etcd has lost its data: restarting, since Patroni might promote this replica although it lacks commits")
@@ -165,7 +167,7 @@ class Member:
                 rollback.discard_data()
                 return ""
 
-            plan = guards.plan_rollback(self.facts(), self.peers(), rollback.ONLY_COPY.exists())
+            plan = guards.plan_rollback(self.facts(), self.peers(), rollback.ONLY_COPY.exists(), ACCEPTED.exists())
             if plan.action == "wait":
                 return plan.why
             newest = self.newest_archived_timeline()

@@ -1,4 +1,4 @@
-"""Completes a data rollback, after orca has replaced the volumes of all members.
+"""Completes a data rollback or the restore of backups, after orca has replaced the volumes of all members.
 
 The member with the most WAL replays only its own WAL, and starts a timeline whose number the archive has never seen. The others then copy its data.
 Every step can be repeated after a crash."""
@@ -17,6 +17,7 @@ SUPPORTED = VOLUME / "supports-rollback"  # orca takes no checkpoint without thi
 REQUEST = VOLUME / "etcd"  # orca puts a file in place of this directory
 PENDING = VOLUME / "rollback-pending"
 ONLY_COPY = VOLUME / "only-copy"  # the snapshot has no other member's data
+FROM_BACKUP = VOLUME / "from-backup"  # orca has restored this member's backup
 WAL = DATA / "pg_wal"
 ARCHIVE_STATUS = WAL / "archive_status"
 DUPLICATE_ERROR = "[045]"  # pgBackRest has a different file with this name
@@ -28,9 +29,14 @@ def accept_request() -> None:
     if REQUEST.is_file():
         REQUEST.rename(PENDING)
         sync_folder(VOLUME)
-    if ONLY_COPY.exists() and not PENDING.exists():  # a sandbox or preview starts on the snapshot
-        ONLY_COPY.unlink()
-        sync_folder(VOLUME)
+    if not PENDING.exists():  # a sandbox or preview starts on the snapshot
+        _remove_markers()
+
+
+def _remove_markers() -> None:
+    ONLY_COPY.unlink(missing_ok=True)
+    FROM_BACKUP.unlink(missing_ok=True)
+    sync_folder(VOLUME)
 
 
 def wal_position() -> list[int]:
@@ -85,8 +91,7 @@ def _archive_new_timeline(newest: int) -> None:
 
 def _finish() -> None:
     PENDING.unlink()
-    ONLY_COPY.unlink(missing_ok=True)
-    sync_folder(VOLUME)
+    _remove_markers()
 
 
 def start_new_timeline(newest: int) -> None:
@@ -98,7 +103,7 @@ def start_new_timeline(newest: int) -> None:
 
 
 def discard_data() -> None:
-    """The snapshot still has this data."""
+    """The snapshot or backup still has this data."""
     if DATA.exists():
         shutil.rmtree(DATA)
     _finish()
