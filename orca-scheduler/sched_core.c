@@ -23,6 +23,7 @@
 #include "orca-scheduler/node_loss.h"
 #include "orca-scheduler/placement_constraints.h"
 #include "orca-scheduler/previous_nodes.h"
+#include "orca-scheduler/readiness/sidecar_failures.h"
 #include "orca-scheduler/release.h"
 #include "orca-scheduler/replica_numbers.h"
 #include "orca-scheduler/reroute.h"
@@ -30,7 +31,6 @@
 #include "orca-scheduler/sched_copy.h"
 #include "orca-scheduler/sched_jobs.h"
 #include "orca-scheduler/sched_run.h"
-#include "orca-scheduler/sidecar_failures.h"
 #include "orca-scheduler/successor.h"
 #include "orca-scheduler/volume_placement.h"
 

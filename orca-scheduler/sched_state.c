@@ -1,5 +1,6 @@
 /* Keeps the records indexed by service and node, and counts the resources of instances on their nodes. */
 #include "common/spec/rollout/checkpoint_gate.h"
+#include "orca-scheduler/readiness/sidecar_failures.h"
 #include "orca-scheduler/sched_state.h"
 
 #include <inttypes.h>
@@ -15,7 +16,6 @@
 #include "common/cron/zone.h"
 #include "common/spec/spec.h"
 #include "orca-scheduler/sched_state_internal.h"
-#include "orca-scheduler/sidecar_failures.h"
 
 #define DRAIN_EXTRA_MS 5000u /* beyond the proxy's own time limit for a request */
 

@@ -1,6 +1,6 @@
 /* Applies min_ready to sidecars. An instance stays ready while a sidecar crashes, but that must not complete a rollout. Threads: pure functions. */
-#ifndef ORCA_SCHEDULER_SIDECAR_FAILURES_H
-#define ORCA_SCHEDULER_SIDECAR_FAILURES_H
+#ifndef ORCA_SCHEDULER_READINESS_SIDECAR_FAILURES_H
+#define ORCA_SCHEDULER_READINESS_SIDECAR_FAILURES_H
 
 #include "orca-scheduler/rollout.h"
 #include "proto/model.pb-c.h"

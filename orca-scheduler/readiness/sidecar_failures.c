@@ -1,4 +1,4 @@
-#include "orca-scheduler/sidecar_failures.h"
+#include "orca-scheduler/readiness/sidecar_failures.h"
 
 #include <string.h>
 #include <sys/param.h>
