@@ -175,11 +175,21 @@ def test_an_emptied_member_copies_the_restored_data(databases):
     assert databases.sql("select id from orders", "plain") == "7"
 
 
-def test_two_restored_members_start_without_the_third(databases):
+def test_two_restored_members_start_without_the_third_which_keeps_its_data(databases):
     drop_and_restore(databases)
+    databases.ctl("volume revert shop/plain-data-17@3 --yes 2>&1")
+
     cut_power(databases.nodes["n3"])
     databases.away.add("n3")
     databases.ctl("start shop/plain 2>&1")
     wait_for(lambda: databases.ctl("db shell shop/plain -- -XqAt -c 'select id from orders'", check=False) == "7", 240, every=2,
              message="the restored table is readable")
     databases.sql("insert into orders values (8)", "plain")
+
+    databases.nodes["n3"].power_on()
+    databases.away.clear()
+    wait_for(lambda: "restored without this one" in databases.ctl("db status shop/plain", check=False), 240, every=2, message="member 3 waits")
+
+    databases.ctl("volume reset shop/plain-data-17@3 --yes 2>&1")
+    databases.wait_until_well("plain")
+    assert databases.sql("select sum(id) from orders", "plain") == "15"

@@ -14,7 +14,7 @@ from orca import BIN, ROOT, docker, wait_for
 sys.path.insert(0, str(ROOT / "orcactl/templates/postgres/image"))
 
 from orca_postgres import timelines  # noqa: E402
-from orca_postgres.guards import EtcdState, Facts, etcd_is_abandoned, plan_empty_etcd, plan_rollback  # noqa: E402
+from orca_postgres.guards import EtcdState, Facts, etcd_is_abandoned, plan_empty_etcd, plan_rollback, was_left_behind  # noqa: E402
 from orca_postgres.settings import Failure  # noqa: E402
 
 VOLUME = "data+postgres"
@@ -66,7 +66,29 @@ def test_only_the_founder_with_the_most_wal_completes_a_restore():
 
     assert plan_rollback(late, {"db-1": first, "db-2": second}).action == "wait"
     assert plan_rollback(first, {"db-2": None, "db-3": late}).action == "wait"
-    assert plan_rollback(first, {"db-2": None, "db-3": late}, is_accepted=True).action == "start"
+    assert plan_rollback(first, {"db-2": None, "db-3": late}, is_accepted=True).action == "wait"
+
+
+def test_accept_selects_a_restored_member_only_beside_a_replica_that_was_not_restored():
+    def action(me, data, is_accepted):
+        return plan_rollback(me, {"db-2": Facts("db-2", EtcdState("2"), data), "db-3": Facts("db-3", EtcdState("3"))}, is_accepted=is_accepted).action
+
+    me = restored(1, 5)
+    assert [action(me, "standby", True), action(me, "standby", False), action(me, "primary", True)] == ["start", "wait", "wait"]
+    assert plan_rollback(me, {"db-2": restored(2, 6), "db-3": None}, is_accepted=True).action == "wait"
+
+    me.from_backup = False
+    assert action(me, "standby", True) == "wait"
+
+
+def test_a_member_that_missed_a_restore_keeps_its_data():
+    joined = EtcdState("3", "new", {"db-1": "1", "db-2": "2"})
+    assert was_left_behind(Facts("db-3", joined, "primary"), "old")
+
+    assert not was_left_behind(Facts("db-3", joined, "standby"), "new")
+    assert not was_left_behind(Facts("db-3", joined, "standby"), "")
+    assert not was_left_behind(Facts("db-3", joined), "old")
+    assert not was_left_behind(Facts("db-1", joined, "primary"), "old")
 
 
 def test_a_member_leaves_an_etcd_that_the_majority_never_joined():

@@ -22,7 +22,7 @@ class Facts:
     etcd_healthy: bool = False
     marker: str = ""  # what it has written into the archive's folder
     rolling_back: bool = False  # its data is from a snapshot, and must not start as it is
-    from_backup: bool = False  # that snapshot is a backup, which has no claim to the last commit
+    from_backup: bool = False  # it was restored from a backup, so it may lack recent commits
     wal_position: list[int] = field(default_factory=list)  # of that data; empty until it is known
 
 
@@ -79,6 +79,12 @@ def etcd_can_be_copied(peers: Peers) -> bool:
     return not peers or sum(1 for peer in peers.values() if peer and peer.etcd_healthy) > (len(peers) + 1) // 2
 
 
+def was_left_behind(me: Facts, data_token: str) -> bool:
+    """Whether a majority has continued from other data while this member was absent. Patroni would overwrite this member's, which may be newer.
+    data_token: of the etcd cluster in which the data last ran; empty if that is unknown."""
+    return me.data != "none" and me.name not in me.etcd.founders and data_token not in ("", me.etcd.token)
+
+
 def plan_unknown_database(me: Facts, peers: Peers, is_first: bool, was_rolled_back: bool = False) -> Plan:
     """etcd knows of no database, so Patroni would make whichever member starts first the primary, however old its data is."""
     silent = _silent(peers)
@@ -100,9 +106,6 @@ def plan_unknown_database(me: Facts, peers: Peers, is_first: bool, was_rolled_ba
 
 def plan_rollback(me: Facts, peers: Peers, has_only_copy: bool = False, is_accepted: bool = False) -> Plan:
     """The members may have stopped during a switchover, so their roles mean nothing. The one with the most WAL has every acknowledged commit."""
-    if is_accepted and any(me.wal_position):
-        return Plan("start")
-
     # All members agree on etcd's founders. If each ignored whoever is silent at the moment, two of them could start.
     if me.from_backup and me.name not in me.etcd.founders:
         return Plan("wait", "waiting for the members that started first to complete the data rollback")
@@ -114,6 +117,11 @@ def plan_rollback(me: Facts, peers: Peers, has_only_copy: bool = False, is_accep
         return silent
     if not any(me.wal_position):
         return Plan("wait", "this member's data has no readable WAL: waiting for another member to complete the data rollback")
+
+    # Beside a replica that was not restored, no member starts unless the user chooses one.
+    kept = {peer.data for peer in peers.values() if peer and not peer.rolling_back}
+    if is_accepted and me.from_backup and "standby" in kept and "primary" not in kept:
+        return Plan("start")
 
     for peer in peers.values():
         if peer and peer.data != "none" and (not peer.rolling_back or not peer.wal_position or (peer.wal_position, me.name) > (me.wal_position, peer.name)):

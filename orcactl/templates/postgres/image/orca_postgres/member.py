@@ -13,9 +13,10 @@ from typing import Any, Callable, Optional
 
 from . import archive, catch_up, disk, etcd, guards, patroni, recovery, rollback, timelines
 from .settings import DATA, MEMBER_PORT, RUN, SOCKETS, VOLUME, Failure, Settings, variable
-from .tools import request, say
+from .tools import request, say, write
 
 ACCEPTED = RUN / "accepted"
+DATA_TOKEN = VOLUME / "data-token"  # of the etcd cluster in which the data last ran
 ETCD_CRASHES = 5  # in a row, after which its data counts as damaged
 ETCD_PATIENCE = 20  # seconds without a majority, before the members are asked whether one can come back
 PATRONI_STARTUP_TIMEOUT = 180  # seconds until its first response; a busy server needs longer than the liveness probe allows
@@ -36,6 +37,10 @@ def ask(name: str) -> Optional[guards.Facts]:
 
 def has_data() -> bool:
     return (DATA / "PG_VERSION").exists()
+
+
+def data_token() -> str:
+    return DATA_TOKEN.read_text() if DATA_TOKEN.exists() else ""
 
 
 def remove_unfinished_copy() -> None:
@@ -112,6 +117,8 @@ class Member:
         has_primary = any(one and one.data == "primary" for one in [self.facts(), *peers.values()])
         if plan.action == "found" and self.patroni_process and peers and not has_primary:
             raise Failure("etcd has lost its data: restarting, since Patroni might promote this replica although it lacks commits")
+        if plan.through and self.patroni_process and guards.was_left_behind(dataclasses.replace(self.facts(), etcd=plan.through.etcd), data_token()):
+            raise Failure("the other members were restored without this one: restarting, since Patroni would overwrite its data")
         try:
             process = self.etcd.found(plan.founders) if plan.action == "found" else self.etcd.join(plan.through) if plan.through else None
             self.note("etcd", plan.why)
@@ -145,10 +152,15 @@ class Member:
 
     def plan_database(self) -> guards.Plan:
         try:
-            if etcd.knows_database(self.settings.service) or ACCEPTED.exists():
-                return guards.Plan("start")
+            is_known = etcd.knows_database(self.settings.service)
         except Failure as wait:
             return guards.Plan("wait", str(wait))
+
+        if guards.was_left_behind(self.facts(), data_token()):
+            return guards.Plan("wait", "the other members were restored without this one, whose data may be newer: to discard it, run "
+                               "`orcactl volume reset` on its volume")
+        if is_known or ACCEPTED.exists():
+            return guards.Plan("start")
         return guards.plan_unknown_database(self.facts(), self.peers(), self.settings.number == 1, "POSTGRES_ROLLED_BACK" in os.environ)
 
     def newest_archived_timeline(self) -> int:
@@ -197,6 +209,7 @@ class Member:
                 recovery.restore_first_data()
         (DATA / "patroni.dynamic.json").unlink(missing_ok=True)  # it may be of a database with one member, which waited for no replica
         ACCEPTED.unlink(missing_ok=True)
+        write(DATA_TOKEN, self.etcd.state.token)
         self.note("database", "")
         self.patroni_startup_deadline = time.monotonic() + PATRONI_STARTUP_TIMEOUT
         self.patroni_process = patroni.start(self.settings, archive.parameters(), catch_up.RESTORE_COMMAND if archive.is_wanted() else "")
