@@ -5,6 +5,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/loop.h"
 #include "common/mutant.h"
 #include "common/spec/spec_networks.h"
@@ -139,6 +140,13 @@ static void add_secrets(Model__InstanceStatus *st, const struct agent_instance *
     add_secret(st, had.name, had.version, had.global);
 }
 
+/* The instance stays ready, so only a failed check makes this visible in the cluster's status and alerts. */
+static void add_crash_loop(Model__InstanceStatus *st, const struct agent_instance *sidecar) {
+  AUTO_FREE char *name = xasprintf("sidecar-%s", sidecar->sidecar);
+  AUTO_FREE char *reason = xasprintf("the sidecar keeps crashing (%s)", sidecar->ended_by);
+  agent_report_failed_check(st, name, reason);
+}
+
 /* Their restarts count as the instance's: a rollout whose sidecar goes on crashing has failed. */
 static void add_sidecars(Model__InstanceStatus *st, const struct agent_core *core, const struct agent_instance *i) {
   size_t at = 0;
@@ -153,6 +161,8 @@ static void add_sidecars(Model__InstanceStatus *st, const struct agent_core *cor
       one->ended_by = copy_text(sidecar->ended_by);
     st->containers[st->n_containers++] = one;
     st->restarts += sidecar->restarts;
+    if (sidecar->crash_looping)
+      add_crash_loop(st, sidecar);
   }
 }
 

@@ -19,6 +19,8 @@
 #include "common/text_elide.h"
 #include "orca-agent/core/core_internal.h"
 
+#define CRASH_LOOP_FAILURES 3u
+
 static bool is_of(const struct agent_instance *sidecar, const struct agent_instance *i) {
   return *sidecar->sidecar && sidecar->number == i->number && strcmp(sidecar->service, i->service) == 0 && strcmp(sidecar->project, i->project) == 0;
 }
@@ -215,6 +217,17 @@ bool agent_sidecars_complete(const struct agent_core *core, struct agent_instanc
   return true;
 }
 
+/* The periodic comparison with Docker notices when a sidecar has become stable. */
+static void update_crash_loop(struct agent_step *s, struct agent_instance *sidecar) {
+  bool is_stable = sidecar->run_since && s->now.mono_ns - sidecar->run_since >= AGENT_BACKOFF_RESET;
+  bool crash_looping = sidecar->crash.failures >= CRASH_LOOP_FAILURES && sidecar->last_exit != 0 && !is_stable;
+  if (crash_looping == sidecar->crash_looping)
+    return;
+
+  sidecar->crash_looping = crash_looping;
+  sidecar->status_seq = ++s->core->status_seq;
+}
+
 void agent_sidecars_follow(struct agent_step *s, struct agent_instance *changed) {
   struct agent_instance *i = *changed->sidecar ? agent_core_instance_of(s->core, changed) : changed;
   size_t at = 0;
@@ -222,6 +235,7 @@ void agent_sidecars_follow(struct agent_step *s, struct agent_instance *changed)
   for (struct agent_instance *sidecar; i && (sidecar = agent_core_next_sidecar(s->core, i, &at));) {
     if (sidecar != changed)
       agent_instance_reconcile(s, sidecar);
+    update_crash_loop(s, sidecar);
     newest = sidecar->status_seq > newest ? sidecar->status_seq : newest;
   }
   if (!newest)

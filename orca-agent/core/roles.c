@@ -192,10 +192,10 @@ bool agent_lacks_role(const struct agent_instance *i, const char *role) {
   return named ? named->known && !named->passes : i->c.state == AGENT_C_EXITED;
 }
 
-static void add_failed_check(Model__InstanceStatus *status, const struct agent_named *named) {
+void agent_report_failed_check(Model__InstanceStatus *status, const char *name, const char *reason) {
   Model__FailedCheck *check = pb_new(&model__failed_check__descriptor);
-  check->name = xstrdup(named->key + 1);
-  check->reason = xstrdup(named->stale ? STALE_REASON : named->reason);
+  check->name = xstrdup(name);
+  check->reason = xstrdup(reason);
   pb_make_utf8(check->reason);
   status->failed_checks = xreallocarray(status->failed_checks, status->n_failed_checks + 1, sizeof(Model__FailedCheck *));
   status->failed_checks[status->n_failed_checks++] = check;
@@ -207,7 +207,7 @@ void agent_named_report(const struct agent_instance *i, Model__InstanceStatus *s
   for (size_t n = 0; n < i->named_count; n++) {
     const struct agent_named *named = &i->named[n];
     if (named->listed && !is_role(named))
-      add_failed_check(status, named);
+      agent_report_failed_check(status, named->key + 1, named->stale ? STALE_REASON : named->reason);
     if (!named->listed || !is_role(named))
       continue;
     status->roles = xreallocarray(status->roles, status->n_roles + 1, sizeof *status->roles);

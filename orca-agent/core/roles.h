@@ -21,5 +21,6 @@ bool agent_has_role(const struct agent_instance *i, const char *role);
 bool agent_lacks_role(const struct agent_instance *i, const char *role);
 /* Adds the roles and the failed checks to a status. */
 void agent_named_report(const struct agent_instance *i, Model__InstanceStatus *status);
+void agent_report_failed_check(Model__InstanceStatus *status, const char *name, const char *reason);
 
 #endif

@@ -139,7 +139,7 @@ command = ["/bin/sh", "-c", 'echo "got $0"; exec sleep 9999', "${secrets.WORD}"]
 
 
 @pytest.mark.long
-def test_a_new_sidecar_that_keeps_crashing_fails_the_deploy(c):
+def test_a_sidecar_that_keeps_crashing_fails_the_deploy_or_the_status(c):
     def with_worker(script):
         sidecar = f'[[service.containers]]\nname = "worker"\nimage = "{IMAGE}"\nstop_signal = "SIGKILL"\ncommand = ["/bin/sh", "-c", "{script}"]\n'
         return f'[[service]]\nname = "web"\nimage = "{IMAGE}"\nstop_signal = "SIGKILL"\ncommand = ["sleep", "9999"]\n{sidecar}'
@@ -150,6 +150,10 @@ def test_a_new_sidecar_that_keeps_crashing_fails_the_deploy(c):
     failed = c.deploy("side", with_worker("sleep 1; exit 3"), check=False, timeout=200)
     assert failed.returncode == 1 and "sidecar worker: exit code 3" in failed.stdout + failed.stderr, failed
     assert docker("inspect", "-f", "{{.State.Running}}", old).strip() == "true"
+
+    c.deploy("side", with_worker("sleep 8; exit 4"))
+    wait_for(lambda: "the sidecar keeps crashing (exit code 4)" in c.ctl("status", check=False).stdout, 90, every=1, message="status names it")
+    c.ctl("rm", "side/web", "--yes")
 
 
 def status_of_host(key):

@@ -1,6 +1,9 @@
 /* Sidecars: the order in which an instance's containers start and stop, and what a crash of one means for the others. */
 #include "tests/unit/agent/core/core_rig.h"
 
+#include "common/cleanup.h"
+#include "orca-agent/report.h"
+
 enum { MAIN, PROXY, CACHE, CONTAINERS };
 static const char *const ids[CONTAINERS] = {"shop/api.1", "shop/api.1/proxy", "shop/api.1/cache"};
 
@@ -65,6 +68,35 @@ static void test_crash_of_a_sidecar_restarts_it_alone(void **state) {
   rig_finish();
 }
 
+static bool reports_crash_loop(void) {
+  AUTO_PB Model__InstanceStatus *status = report_instance(&rig.core, agent_core_find(&rig.core, ids[MAIN]));
+  return status->n_failed_checks == 1 && strcmp(status->failed_checks[0]->name, "sidecar-proxy") == 0;
+}
+
+static void exit_three_times(int32_t code) {
+  for (unsigned n = 0; n < 3; n++) {
+    assert_false(reports_crash_loop());
+    rig_end(container(PROXY), code);
+    rig_run_for(20);
+  }
+}
+
+static void test_a_crash_loop_is_a_failed_check_until_the_sidecar_is_stable(void **state) {
+  (void)state;
+  begin_pod();
+  exit_three_times(1);
+  assert_true(reports_crash_loop());
+
+  uint64_t reported = agent_core_find(&rig.core, ids[MAIN])->status_seq;
+  rig_run_for(180);
+  assert_false(reports_crash_loop());
+  assert_true(agent_core_find(&rig.core, ids[MAIN])->status_seq > reported);
+
+  exit_three_times(0);
+  assert_false(reports_crash_loop());
+  rig_finish();
+}
+
 static void test_a_sidecar_starts_once_after_the_clock_was_set_back(void **state) {
   (void)state;
   begin_pod();
@@ -122,6 +154,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_containers_start_in_the_order_of_the_spec),
       cmocka_unit_test(test_crash_of_a_sidecar_restarts_it_alone),
+      cmocka_unit_test(test_a_crash_loop_is_a_failed_check_until_the_sidecar_is_stable),
       cmocka_unit_test(test_a_sidecar_starts_once_after_the_clock_was_set_back),
       cmocka_unit_test(test_sidecars_restart_after_the_main_container),
       cmocka_unit_test(test_sidecars_are_created_again_with_a_new_main_container),
