@@ -10,6 +10,7 @@
 #include "common/json.h"
 #include "orca-apiserver/handlers/data/api_volumes.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/backups/member_restore.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 
@@ -40,6 +41,8 @@ static int apply(struct volume_edit *edit, const struct change *c, const Model__
   case RESET:
     return volume_begin_reset(edit, record, c->operation, c->node, err);
   case REVERT:
+    if (member_revert_check(edit->cache, record, err) < 0)
+      return -1;
     return volume_begin_revert(edit, record, c->operation, c->copy, err);
   case FAILOVER:
     return volume_begin_failover(edit, record, c->operation, c->allow_empty, err);

@@ -33,3 +33,21 @@ int member_restore_check(const struct api_cache *cache, Model__Backup *backup, s
   backup->restore->note = xasprintf("the other members keep running. If they replicate, they undo the restore: then run %s", remedy);
   return 0;
 }
+
+int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord *volume, struct err *err) {
+  if (!volume || !volume->member || !volume_is_reachable(cache, volume))
+    return 0;
+
+  struct api_records all = api_records_of_project(cache, API_SERVICES, volume->project);
+  for (const Model__Service *service; (service = api_next(&all));) {
+    const Model__ServiceSpec *spec = api_service_spec(cache, service);
+    if (service->stopped || service->replicas < 2 || !postgres_runs_patroni(spec) || !spec_uses_volume(spec, volume->name))
+      continue;
+
+    return err_set(err, ERR_CONFLICT,
+                   "the other members would overwrite the reverted data: run `orcactl stop %s/%s`, revert the volume of every member, then start the "
+                   "service",
+                   service->project, service->name);
+  }
+  return 0;
+}

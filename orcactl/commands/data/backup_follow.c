@@ -120,13 +120,14 @@ static json_t *wait_for_end(struct ctl *ctl, const char *id, const char *use, st
 }
 
 /* One revert brings back all copies that the restore has replaced. */
-static void print_kept(const json_t *kept) {
+static void print_kept(const json_t *kept, bool of_member) {
   struct buf names = BUF_INIT(16384);
   if (!json_array_size(kept))
     return;
   json_each(volume, kept) buf_printf(&names, "%s%s", names.len ? ", " : "", json_as_text(volume));
-  view_say(stdout, "The previous data in %s was kept. To undo the restore, run `orcactl volume revert %s`%s.", buf_str(&names),
-           json_as_text(json_array_get(kept, 0)), json_array_size(kept) > 1 ? ", which reverts all of these volumes" : "");
+  view_say(stdout, "The previous data in %s was kept. To undo the restore, %srun `orcactl volume revert %s`%s.", buf_str(&names),
+           of_member ? "stop the service, then " : "", json_as_text(json_array_get(kept, 0)),
+           json_array_size(kept) > 1 ? ", which reverts all of these volumes" : "");
   buf_free(&names);
 }
 
@@ -138,7 +139,7 @@ static int print_end(struct ctl *ctl, const json_t *b, const char *use, const ch
   if (*json_text(ended, "error")) {
     int rc = ctl_error(ctl, ERR_IO, "%s: %s", id, json_text(ended, "error"));
     if (ctl->output != CTL_JSON)
-      print_kept(json_object_get(ended, "kept"));
+      print_kept(json_object_get(ended, "kept"), json_int(b, "member") != 0);
     return rc;
   }
   if (*gap && !json_flag(b, "excludes"))
@@ -159,7 +160,7 @@ static int print_end(struct ctl *ctl, const json_t *b, const char *use, const ch
     view_say(stderr, "Warning: %s", json_text(ended, "note"));
   if (*json_text(ended, "to"))
     view_say(stdout, "The data is in volume %s/%s.", json_text(b, "project"), json_text(ended, "to"));
-  print_kept(json_object_get(ended, "kept"));
+  print_kept(json_object_get(ended, "kept"), json_int(b, "member") != 0);
   fflush(stdout);
   return CTL_OK;
 }

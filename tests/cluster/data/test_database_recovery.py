@@ -160,6 +160,22 @@ def test_members_without_an_archive_are_restored_together(databases):
         wait_for(lambda query=query: databases.ctl(query) == ticks, 30, every=1, message=f"{member} has the primary's rows")
 
 
+def revert_all(databases):
+    databases.ctl("stop shop/plain 2>&1")
+    for number in (1, 2, 3):
+        databases.ctl(f"volume revert shop/plain-data-17@{number} --yes 2>&1")
+    databases.ctl("start shop/plain 2>&1")
+    databases.wait_until_well("plain")
+
+
+def test_restored_members_are_reverted_only_together(databases):
+    assert "orcactl stop shop/plain" in databases.ctl("volume revert shop/plain-data-17@1 --yes 2>&1; test $? = 1")
+
+    revert_all(databases)
+    assert databases.sql("select to_regclass('orders') is null", "plain") == "t"
+    databases.sql("create table orders as select 9 as id", "plain")
+
+
 def drop_and_restore(databases):
     databases.sql("drop table orders", "plain")
     databases.ctl("stop shop/plain 2>&1")
@@ -188,7 +204,7 @@ def test_two_restored_members_start_without_the_third_which_keeps_its_data(datab
 
     databases.nodes["n3"].power_on()
     databases.away.clear()
-    wait_for(lambda: "restored without this one" in databases.ctl("db status shop/plain", check=False), 240, every=2, message="member 3 waits")
+    wait_for(lambda: "continue from other data" in databases.ctl("db status shop/plain", check=False), 240, every=2, message="member 3 waits")
 
     databases.ctl("volume reset shop/plain-data-17@3 --yes 2>&1")
     databases.wait_until_well("plain")

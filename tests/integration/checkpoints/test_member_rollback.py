@@ -88,7 +88,8 @@ def test_a_member_that_missed_a_restore_keeps_its_data():
     assert not was_left_behind(Facts("db-3", joined, "standby"), "new")
     assert not was_left_behind(Facts("db-3", joined, "standby"), "")
     assert not was_left_behind(Facts("db-3", joined), "old")
-    assert not was_left_behind(Facts("db-1", joined, "primary"), "old")
+    assert not was_left_behind(Facts("db-1", EtcdState("1", "new", joined.founders), "primary"), "old")
+    assert was_left_behind(Facts("db-1", EtcdState("reverted", "new", joined.founders), "primary"), "old")
 
 
 def test_a_member_leaves_an_etcd_that_the_majority_never_joined():

@@ -80,9 +80,10 @@ def etcd_can_be_copied(peers: Peers) -> bool:
 
 
 def was_left_behind(me: Facts, data_token: str) -> bool:
-    """Whether a majority has continued from other data while this member was absent. Patroni would overwrite this member's, which may be newer.
+    """Whether the others have continued from other data, because this member was absent or its volume was reverted. Patroni would overwrite it.
     data_token: of the etcd cluster in which the data last ran; empty if that is unknown."""
-    return me.data != "none" and me.name not in me.etcd.founders and data_token not in ("", me.etcd.token)
+    is_founder = me.etcd.founders.get(me.name) == me.etcd.nonce
+    return me.data != "none" and not is_founder and data_token not in ("", me.etcd.token)
 
 
 def plan_unknown_database(me: Facts, peers: Peers, is_first: bool, was_rolled_back: bool = False) -> Plan:

@@ -118,9 +118,11 @@ class Member:
         if plan.action == "found" and self.patroni_process and peers and not has_primary:
             raise Failure("etcd has lost its data: restarting, since Patroni might promote this replica although it lacks commits")
         if plan.through and self.patroni_process and guards.was_left_behind(dataclasses.replace(self.facts(), etcd=plan.through.etcd), data_token()):
-            raise Failure("the other members were restored without this one: restarting, since Patroni would overwrite its data")
+            raise Failure("the other members continue from other data: restarting, since Patroni would overwrite this member's")
         try:
             process = self.etcd.found(plan.founders) if plan.action == "found" else self.etcd.join(plan.through) if plan.through else None
+            if plan.action == "found":
+                write(DATA_TOKEN, self.etcd.state.token)
             self.note("etcd", plan.why)
             return process
         except Failure as refusal:
@@ -157,8 +159,8 @@ class Member:
             return guards.Plan("wait", str(wait))
 
         if guards.was_left_behind(self.facts(), data_token()):
-            return guards.Plan("wait", "the other members were restored without this one, whose data may be newer: to discard it, run "
-                               "`orcactl volume reset` on its volume")
+            return guards.Plan("wait", "the other members continue from other data, after a restore or revert: to discard this member's data, "
+                               "run `orcactl volume reset` on its volume")
         if is_known or ACCEPTED.exists():
             return guards.Plan("start")
         return guards.plan_unknown_database(self.facts(), self.peers(), self.settings.number == 1, "POSTGRES_ROLLED_BACK" in os.environ)
