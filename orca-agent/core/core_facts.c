@@ -62,6 +62,7 @@ static void on_exited(struct agent_step *s, struct agent_instance *i, int32_t co
   i->c.state = AGENT_C_EXITED;
   i->c.exit_code = i->last_exit = code;
   i->c.oom_killed = i->last_oom = oom;
+  i->failed_exits = code ? i->failed_exits + 1 : 0;
   i->c.pid = 0;
   i->c.address[0] = 0;
   i->c.detailed = true;

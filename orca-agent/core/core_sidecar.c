@@ -220,7 +220,7 @@ bool agent_sidecars_complete(const struct agent_core *core, struct agent_instanc
 /* The periodic comparison with Docker notices when a sidecar has become stable. */
 static void update_crash_loop(struct agent_step *s, struct agent_instance *sidecar) {
   bool is_stable = sidecar->run_since && s->now.mono_ns - sidecar->run_since >= AGENT_BACKOFF_RESET;
-  bool crash_looping = sidecar->crash.failures >= CRASH_LOOP_FAILURES && sidecar->last_exit != 0 && !is_stable;
+  bool crash_looping = sidecar->crash.failures >= CRASH_LOOP_FAILURES && sidecar->failed_exits >= CRASH_LOOP_FAILURES && !is_stable;
   if (crash_looping == sidecar->crash_looping)
     return;
 

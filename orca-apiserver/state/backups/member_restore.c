@@ -44,10 +44,10 @@ int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord
     if (service->stopped || service->replicas < 2 || !postgres_runs_patroni(spec) || !spec_uses_volume(spec, volume->name))
       continue;
 
-    return err_set(err, ERR_CONFLICT,
-                   "the other members would overwrite the reverted data: run `orcactl stop %s/%s`, revert the volume of every member, then start the "
-                   "service",
-                   service->project, service->name);
+    return err_set(
+        err, ERR_CONFLICT,
+        "the other members would overwrite the reverted data: run `orcactl stop %s/%s` first. To undo a restore, revert the volume of every member",
+        service->project, service->name);
   }
   return 0;
 }

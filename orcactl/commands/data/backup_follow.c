@@ -125,9 +125,10 @@ static void print_kept(const json_t *kept, bool of_member) {
   if (!json_array_size(kept))
     return;
   json_each(volume, kept) buf_printf(&names, "%s%s", names.len ? ", " : "", json_as_text(volume));
-  view_say(stdout, "The previous data in %s was kept. To undo the restore, %srun `orcactl volume revert %s`%s.", buf_str(&names),
-           of_member ? "stop the service, then " : "", json_as_text(json_array_get(kept, 0)),
-           json_array_size(kept) > 1 ? ", which reverts all of these volumes" : "");
+  view_say(stdout, "The previous data in %s was kept. To undo the restore, run `orcactl volume revert %s`%s.", buf_str(&names),
+           json_as_text(json_array_get(kept, 0)), json_array_size(kept) > 1 ? ", which reverts all of these volumes" : "");
+  if (of_member)
+    view_say(stdout, "If the members replicate, revert all of them while the service is stopped.");
   buf_free(&names);
 }
 

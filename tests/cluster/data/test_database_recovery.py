@@ -204,7 +204,7 @@ def test_two_restored_members_start_without_the_third_which_keeps_its_data(datab
 
     databases.nodes["n3"].power_on()
     databases.away.clear()
-    wait_for(lambda: "continue from other data" in databases.ctl("db status shop/plain", check=False), 240, every=2, message="member 3 waits")
+    wait_for(lambda: "has diverged" in databases.ctl("db status shop/plain", check=False), 240, every=2, message="member 3 waits")
 
     databases.ctl("volume reset shop/plain-data-17@3 --yes 2>&1")
     databases.wait_until_well("plain")

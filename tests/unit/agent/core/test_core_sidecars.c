@@ -93,6 +93,8 @@ static void test_a_crash_loop_is_a_failed_check_until_the_sidecar_is_stable(void
   assert_true(agent_core_find(&rig.core, ids[MAIN])->status_seq > reported);
 
   exit_three_times(0);
+  rig_end(container(PROXY), 1);
+  rig_run_for(20);
   assert_false(reports_crash_loop());
   rig_finish();
 }

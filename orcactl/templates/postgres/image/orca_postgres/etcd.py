@@ -33,6 +33,10 @@ def peer_url(name: str) -> str:
     return f"https://{name}:{PEER_PORT}"
 
 
+def token_of(founders: dict[str, str]) -> str:
+    return hashlib.sha256(json.dumps(founders, sort_keys=True).encode()).hexdigest()
+
+
 def is_healthy() -> bool:
     return request("127.0.0.1", LOCAL_PORT, "/health")[0] == 200
 
@@ -80,7 +84,7 @@ class Etcd:
         self.state = state
 
     def found(self, founders: dict[str, str]) -> "subprocess.Popen[bytes]":
-        self._store(EtcdState(self.state.nonce, hashlib.sha256(json.dumps(founders, sort_keys=True).encode()).hexdigest(), founders))
+        self._store(EtcdState(self.state.nonce, token_of(founders), founders))
         return self._start(sorted(founders), "new")
 
     def join(self, through: Facts) -> "subprocess.Popen[bytes]":

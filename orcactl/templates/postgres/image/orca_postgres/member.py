@@ -17,6 +17,7 @@ from .tools import request, say, write
 
 ACCEPTED = RUN / "accepted"
 DATA_TOKEN = VOLUME / "data-token"  # of the etcd cluster in which the data last ran
+DIVERGED = "this member's data has diverged from the other members after a restore or revert"
 ETCD_CRASHES = 5  # in a row, after which its data counts as damaged
 ETCD_PATIENCE = 20  # seconds without a majority, before the members are asked whether one can come back
 PATRONI_STARTUP_TIMEOUT = 180  # seconds until its first response; a busy server needs longer than the liveness probe allows
@@ -117,12 +118,15 @@ class Member:
         has_primary = any(one and one.data == "primary" for one in [self.facts(), *peers.values()])
         if plan.action == "found" and self.patroni_process and peers and not has_primary:
             raise Failure("etcd has lost its data: restarting, since Patroni might promote this replica although it lacks commits")
-        if plan.through and self.patroni_process and guards.was_left_behind(dataclasses.replace(self.facts(), etcd=plan.through.etcd), data_token()):
-            raise Failure("the other members continue from other data: restarting, since Patroni would overwrite this member's")
+        if plan.through and self.patroni_process:
+            joined = dataclasses.replace(plan.through.etcd, nonce=self.etcd.state.nonce)
+            if guards.was_left_behind(dataclasses.replace(self.facts(), etcd=joined), data_token()):
+                raise Failure(f"{DIVERGED}: restarting, since Patroni would overwrite it")
+
+        if plan.action == "found":
+            write(DATA_TOKEN, etcd.token_of(plan.founders))
         try:
             process = self.etcd.found(plan.founders) if plan.action == "found" else self.etcd.join(plan.through) if plan.through else None
-            if plan.action == "found":
-                write(DATA_TOKEN, self.etcd.state.token)
             self.note("etcd", plan.why)
             return process
         except Failure as refusal:
@@ -158,10 +162,11 @@ class Member:
         except Failure as wait:
             return guards.Plan("wait", str(wait))
 
+        if ACCEPTED.exists() and not is_known:
+            return guards.Plan("start")
         if guards.was_left_behind(self.facts(), data_token()):
-            return guards.Plan("wait", "the other members continue from other data, after a restore or revert: to discard this member's data, "
-                               "run `orcactl volume reset` on its volume")
-        if is_known or ACCEPTED.exists():
+            return guards.Plan("wait", f"{DIVERGED}: to discard it, run `orcactl volume reset` on its volume")
+        if is_known:
             return guards.Plan("start")
         return guards.plan_unknown_database(self.facts(), self.peers(), self.settings.number == 1, "POSTGRES_ROLLED_BACK" in os.environ)
 
