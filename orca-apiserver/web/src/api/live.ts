@@ -76,6 +76,11 @@ async function load(url: string, resource: Resource): Promise<void> {
   watchEvents();
 }
 
+function reloadAfterEvent(): void {
+  for (const [url, resource] of resources)
+    if (intervalOf(resource) <= ON_EVENTS) schedule(url, resource, Math.max(AFTER_EVENT_MS, resource.asked + MIN_GAP_MS - Date.now()));
+}
+
 function watchEvents(): void {
   const isWanted = !document.hidden && [...resources.values()].some((one) => intervalOf(one) <= ON_EVENTS && !one.snapshot.error);
   if (!isWanted || events?.readyState === EventSource.CLOSED) {
@@ -84,10 +89,9 @@ function watchEvents(): void {
   }
   if (!isWanted || events) return;
   events = new EventSource("/api/v1/events?follow=true");
-  events.addEventListener("event", () => {
-    for (const [url, resource] of resources)
-      if (intervalOf(resource) <= ON_EVENTS) schedule(url, resource, Math.max(AFTER_EVENT_MS, resource.asked + MIN_GAP_MS - Date.now()));
-  });
+  events.addEventListener("event", reloadAfterEvent);
+  /* The stream lacks the events from between the last request and its opening. */
+  events.addEventListener("open", reloadAfterEvent);
 }
 
 export function snapshotOf(url: string | undefined): Snapshot {
