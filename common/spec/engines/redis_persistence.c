@@ -50,8 +50,11 @@ static bool appends_writes(const Model__ServiceSpec *spec) {
 }
 
 enum redis_persistence redis_persistence_of(const Model__ServiceSpec *spec) {
+  if (!spec)
+    return REDIS_NOT_USED;
+
   const struct engine *engine = engine_of_service(spec);
-  if (!engine && spec)
+  if (!engine)
     engine = engine_recognize(spec);
   if (engine != engine_by_name("redis"))
     return REDIS_NOT_USED;
