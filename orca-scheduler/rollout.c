@@ -410,7 +410,7 @@ static bool pull_has_failed(const struct step *s) {
   return s->in->pull_error && (waits_for_images(s) || !may_start_target(s));
 }
 
-/* Writes ": " and the instance's last error, or "" if there is none. */
+/* Formats the last error of the instance or its sidecar as a suffix for a message. The suffix is empty if there is no error. */
 static void format_detail(const struct rollout_instance *i, char text[ROLLOUT_TEXT]) {
   *text = 0;
   if (i->sidecar)

@@ -38,7 +38,8 @@
  *
  * A lost instance is not counted as running. It is stopped once another one is available for it, so that a node that returns before that keeps it;
  * one that was not ready, or is fenced, once another one is placed.
- * Available: RUN, on a node that is not suspected, and ready for min_ready of its own revision; or completed.
+ * Available: RUN, on a node that is not suspected, and ready for min_ready of its own revision; or completed. In a new revision,
+ * a sidecar failure restarts min_ready.
  * Times: Unix ms; durations ms. Threads: none. */
 #ifndef ORCA_SCHEDULER_ROLLOUT_H
 #define ORCA_SCHEDULER_ROLLOUT_H
@@ -100,7 +101,7 @@ struct rollout_instance {
   uint64_t min_ready_ms;     /* of its own revision */
   uint64_t drain_limit_ms;
   const char *detail;  /* the last known error; borrowed; may be NULL */
-  const char *sidecar; /* whose error that is; borrowed; NULL: the instance's own */
+  const char *sidecar; /* name of the sidecar that `detail` describes; borrowed; NULL for the main container */
   uint32_t replica;    /* see replica_numbers.h; 0: none */
   /* Of a member. */
   uint32_t member;          /* 0: it is none */

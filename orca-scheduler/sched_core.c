@@ -211,7 +211,7 @@ static void describe_surplus(struct sched_instance *instance, struct rollout_ins
   instance->was_leaving = ret->leaving;
 }
 
-/* A broken sidecar must not make an older instance look expendable, nor block a restart of the stable revision. */
+/* Sidecar failures count only in a new revision. Otherwise, a rollout would stop old instances early, and a restart could never complete. */
 static bool is_of_new_revision(const struct sched_instance *instance) {
   const struct sched_service *service = instance->service;
   uint64_t revision = instance->record->revision;

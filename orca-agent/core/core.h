@@ -114,7 +114,7 @@ struct agent_instance {
   bool no_start_sent;      /* this process requested the container, and has not requested its start yet */
   bool restart_timed_out;  /* Docker may still restart the container; reset by its next exit */
   bool sidecars_ran;       /* all its sidecars have run at one time since its container started */
-  unsigned failed_exits;   /* in a row */
+  unsigned failed_exits;   /* number of consecutive nonzero exit codes */
   bool crash_looping;      /* of a sidecar: it has failed repeatedly, and has not run stably since */
   bool rejoins;            /* of a sidecar: restarted since its instance's container was, whose network it had */
   bool failed_by_itself;   /* its last run has exited with an error, without having been stopped */

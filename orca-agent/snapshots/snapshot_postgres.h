@@ -15,8 +15,8 @@ int snapshot_postgres_check_image(const char *volume, struct err *err);
 /* Makes the member complete a rollback at its next start. */
 int snapshot_postgres_request_rollback(const char *volume, struct err *err);
 
-/* Treats a restored backup as a rollback, so that all members continue from the one with the most WAL. Leaves any other volume unchanged, as well as
- * that of an outdated image. */
+/* Requests a rollback in a volume that was restored from a backup, so that all members continue from the one with the most WAL. Does nothing if the
+ * volume has no PostgreSQL data, or if its member image does not support rollbacks. */
 int snapshot_postgres_finish_restore(const char *volume, struct err *err);
 
 #endif

@@ -7,7 +7,7 @@
 
 /* Returns whether a sidecar has failed, or has restarted after a failure, since the old status. Without one, it returns false. */
 bool sidecar_failures_changed(const Model__InstanceStatus *old, const Model__InstanceStatus *status);
-/* Counts the readiness of a new instance only from `changed_ms`, the last such change, and names the sidecar. */
+/* If a sidecar has failed, advances ret->ready_since_ms to `changed_ms`, or to `now` while it is down, and stores its name and error. */
 void sidecar_failures_describe(const Model__InstanceStatus *status, int64_t changed_ms, int64_t now, struct rollout_instance *ret);
 
 #endif

@@ -13,7 +13,7 @@ static bool has_prefix(const char *script, const char *at, const char *prefix) {
   return (size_t)(at - script) >= len && strncmp(at - len, prefix, len) == 0;
 }
 
-/* Returns the text from the start of the setting's last value, or NULL. */
+/* Returns a pointer to the setting's last value in the command, or NULL. In a shell script, other text follows that value. */
 static const char *last_value(const Model__ServiceSpec *spec, const char *prefix, const char *name) {
   const char *value = NULL;
   size_t len = strlen(name);

@@ -1,4 +1,4 @@
-/* Reads from the command of a Redis or Valkey service how it stores its data. Configuration files are not read. Threads: pure functions. */
+/* Reads from the command of a Redis or Valkey service how it stores its data. Mounted files are not read. Threads: pure functions. */
 #ifndef ORCA_COMMON_SPEC_ENGINES_REDIS_PERSISTENCE_H
 #define ORCA_COMMON_SPEC_ENGINES_REDIS_PERSISTENCE_H
 
@@ -15,7 +15,7 @@ enum redis_persistence {
 
 /* Also recognizes a server with `engine = "none"`. */
 enum redis_persistence redis_persistence_of(const Model__ServiceSpec *spec);
-/* Returns whether the command has `--save ""`. */
+/* Returns whether the command sets `save` to "", as an option or in an inline configuration. */
 bool redis_disables_saving(const Model__ServiceSpec *spec);
 
 #endif

@@ -10,7 +10,7 @@
 
 #define FLUSH_TIMEOUT (900 * NS_PER_SEC)
 
-/* Only a server that saves periodically is flushed: an append-only file is as current as after a crash, and a cache must not become persistent. */
+/* Only a server that saves periodically is flushed: an append-only file already has the recent writes, and a cache must not become persistent. */
 static bool needs_flush(const struct api_cache *cache, const struct volume_group *group, const Model__Instance *instance) {
   const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
   const Model__ServiceSpec *running = instance_spec(cache, instance);

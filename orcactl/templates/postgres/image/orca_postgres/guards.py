@@ -119,7 +119,7 @@ def plan_rollback(me: Facts, peers: Peers, has_only_copy: bool = False, is_accep
     if not any(me.wal_position):
         return Plan("wait", "this member's data has no readable WAL: waiting for another member to complete the data rollback")
 
-    # Beside a replica that was not restored, no member starts unless the user chooses one.
+    # If a replica was not restored, all members wait until the user runs `accept` on one of them.
     kept = {peer.data for peer in peers.values() if peer and not peer.rolling_back}
     if is_accepted and me.from_backup and "standby" in kept and "primary" not in kept:
         return Plan("start")
