@@ -209,3 +209,38 @@ def test_two_restored_members_start_without_the_third_which_keeps_its_data(datab
     databases.ctl("volume reset shop/plain-data-17@3 --yes 2>&1")
     databases.wait_until_well("plain")
     assert databases.sql("select sum(id) from orders", "plain") == "15"
+
+
+def test_an_abandoned_backup_loses_to_newer_backups_with_a_lower_timeline(databases):
+    def back_up():
+        known = {one["id"] for one in backups(databases, "branched")}
+        databases.ctl("backup create shop/branched")
+        return {one["member"]: one["id"] for one in backups(databases, "branched") if one["id"] not in known}
+
+    def restore(ids):
+        databases.ctl("stop shop/branched 2>&1")
+        for backup in ids.values():
+            databases.ctl(f"backup restore {backup} --yes 2>&1")
+        databases.ctl("start shop/branched 2>&1")
+        databases.wait_until_well("branched")
+
+    def timeline():
+        return max(one["timeline"] for one in databases.status("branched")["members"])
+
+    databases.ctl("stop shop/plain 2>&1")
+    databases.create("branched", "--replicas 3")
+    databases.ctl("deploy shop/branched 2>&1")
+    databases.wait_until_well("branched")
+    empty = back_up()
+
+    for _ in range(3):
+        databases.ctl("db switchover shop/branched 2>&1")
+        databases.wait_until_well("branched")
+    abandoned, abandoned_timeline = back_up(), timeline()
+
+    restore(empty)
+    databases.sql("create table orders as select 7 as id", "branched")
+    assert timeline() < abandoned_timeline
+
+    restore(back_up() | {3: abandoned[3]})
+    assert databases.sql("select id from orders", "branched") == "7"

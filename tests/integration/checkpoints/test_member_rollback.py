@@ -69,6 +69,21 @@ def test_only_the_founder_with_the_most_wal_completes_a_restore():
     assert plan_rollback(first, {"db-2": None, "db-3": late}, is_accepted=True).action == "wait"
 
 
+def test_backups_are_compared_by_wal_only_within_the_etcd_cluster_that_ran_last():
+    def starters(*backups):
+        members = [restored(number, 0, ("db-1", "db-2", "db-3")) for number in (1, 2, 3)]
+        for member, backup in zip(members, backups):
+            member.backup_token, member.last_run, member.wal_position = backup
+        return [me.name for me in members if plan_rollback(me, {one.name: one for one in members if one is not me}).action == "start"]
+
+    assert starters(("old", 10, [3, 9, 1]), ("new", 21, [2, 5, 1]), ("new", 20, [2, 6, 1])) == ["db-3"]
+    assert starters(("old", 10, [3, 9, 1]), ("new", 21, [0, 0, 0]), ("old", 11, [3, 8, 1])) == ["db-1"]
+    assert starters(("old", 10, [3, 9, 1]), ("new", 21, []), ("new", 20, [2, 6, 1])) == []
+
+    # A member with an earlier image compares only WAL, so the others must do the same.
+    assert starters(("", 0, [3, 9, 1]), ("new", 21, [2, 5, 1]), ("new", 20, [2, 6, 1])) == ["db-1"]
+
+
 def test_accept_selects_a_restored_member_only_beside_a_replica_that_was_not_restored():
     def action(me, data, is_accepted):
         return plan_rollback(me, {"db-2": Facts("db-2", EtcdState("2"), data), "db-3": Facts("db-3", EtcdState("3"))}, is_accepted=is_accepted).action

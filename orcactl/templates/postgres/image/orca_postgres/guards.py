@@ -24,6 +24,8 @@ class Facts:
     rolling_back: bool = False  # its data is from a snapshot, and must not start as it is
     from_backup: bool = False  # it was restored from a backup, so it may lack recent commits
     wal_position: list[int] = field(default_factory=list)  # of that data; empty until it is known
+    backup_token: str = ""  # of the etcd cluster in which the restored data last ran
+    last_run: float = 0  # when PostgreSQL last ran on the restored data; 0 if that is unknown
 
 
 Peers = dict[str, Optional[Facts]]  # None: no answer
@@ -105,6 +107,17 @@ def plan_unknown_database(me: Facts, peers: Peers, is_first: bool, was_rolled_ba
                 "restore the archive, or run `orca-postgres accept` on the member whose data you want to keep")
 
 
+def _abandoned_backups(members: list[Facts]) -> set[str]:
+    """Returns the members whose backups are from before an earlier restore or revert. Without an archive, a restore can lower the timeline number,
+    so WAL positions are comparable only among members of one etcd cluster."""
+    candidates = [one for one in members if any(one.wal_position)]
+    if not all(one.last_run for one in candidates):
+        return set()
+
+    newest = max(candidates, key=lambda one: (one.last_run, one.name))
+    return {one.name for one in candidates if one.backup_token != newest.backup_token}
+
+
 def plan_rollback(me: Facts, peers: Peers, has_only_copy: bool = False, is_accepted: bool = False) -> Plan:
     """The members may have stopped during a switchover, so their roles mean nothing. The one with the most WAL has every acknowledged commit."""
     # All members agree on etcd's founders. If each ignored whoever is silent at the moment, two of them could start.
@@ -124,7 +137,10 @@ def plan_rollback(me: Facts, peers: Peers, has_only_copy: bool = False, is_accep
     if is_accepted and me.from_backup and "standby" in kept and "primary" not in kept:
         return Plan("start")
 
-    for peer in peers.values():
-        if peer and peer.data != "none" and (not peer.rolling_back or not peer.wal_position or (peer.wal_position, me.name) > (me.wal_position, peer.name)):
+    holders = [peer for peer in peers.values() if peer and peer.data != "none"]
+    abandoned = _abandoned_backups([me, *holders])
+    rank = {one.name: (one.name not in abandoned, one.wal_position) for one in [me, *holders]}
+    for peer in holders:
+        if not peer.rolling_back or not peer.wal_position or (rank[peer.name], me.name) > (rank[me.name], peer.name):
             return Plan("wait", f"waiting for {peer.name} to complete the data rollback")
     return Plan("start")

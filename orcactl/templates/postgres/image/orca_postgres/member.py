@@ -68,6 +68,7 @@ class Member:
         self.settings_applied = False
         self.marker = ""
         self.wal_position: list[int] = []
+        self.backup_origin = rollback.backup_origin()
         self.tried_archive = False
         self.peer_deadline = time.monotonic() + ROLLBACK_PEER_TIMEOUT
         self.backup: Optional[threading.Thread] = None
@@ -83,6 +84,7 @@ class Member:
         if rollback.PENDING.exists():
             facts.data, facts.rolling_back, facts.wal_position = "standby", True, self.wal_position
             facts.from_backup = rollback.FROM_BACKUP.exists()
+            facts.last_run, facts.backup_token = self.backup_origin
         elif has_data():
             facts.data = "standby" if (DATA / "standby.signal").exists() or (DATA / "backup_label").exists() else "primary"
         return facts
@@ -375,7 +377,7 @@ class Member:
 def run(settings: Settings) -> int:
     if not os.access(VOLUME, os.W_OK):
         raise Failure(f"{VOLUME} must be owned by user {os.getuid()}")
-    rollback.accept_request()
+    rollback.accept_request(data_token())
     remove_unfinished_copy()
     check_major_version(settings.service)
     RUN.mkdir(mode=0o700, exist_ok=True)
