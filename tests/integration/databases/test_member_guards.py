@@ -1,4 +1,5 @@
 """When a member of a PostgreSQL may begin a new etcd or a new database."""
+import random
 import sys
 import time
 
@@ -8,6 +9,7 @@ sys.path.insert(0, str(ROOT / "orcactl/templates/postgres/image"))
 
 from orca_postgres import member  # noqa: E402
 from orca_postgres.guards import EtcdState, Facts, etcd_can_be_copied, etcd_is_abandoned, plan_empty_etcd, plan_unknown_database  # noqa: E402
+from orca_postgres.settings import parse_parameters  # noqa: E402
 
 FOUNDERS = {"db-1": "a", "db-2": "b", "db-3": "c"}
 
@@ -96,3 +98,13 @@ def test_a_slow_start_of_patroni_is_not_a_hang(monkeypatch):
 
     one.patroni_startup_deadline = time.monotonic() - 1
     assert not is_live(0)
+
+
+def test_parameters_keep_their_values_and_lose_their_comments():
+    assert parse_parameters("# a = 1\r\nb = x, y # z\r\n\nc=%p#%l") == {"b": "x, y", "c": "%p#%l"}
+
+    generator = random.Random(1)
+    for _ in range(1000):
+        value = "".join(generator.choices("a '#=\\", k=generator.randrange(8)))
+        quoted, comment = value.replace("'", "''"), generator.choice(["", "#", " # it's 'x'"])
+        assert parse_parameters(f"name = '{quoted}'{comment}") == {"name": value}

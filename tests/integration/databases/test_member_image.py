@@ -71,6 +71,28 @@ def test_a_nearly_full_volume_is_reported_while_writes_still_work(cluster, image
     c.ctl("db", "status", "shop/db")
 
 
+def test_an_invalid_parameter_fails_the_deploy(cluster, image):
+    c = cluster
+    service = create(c, image)
+    c.deploy("shop", service.replace("shared_buffers = 256MB", "# tuning\nwork_mem = 8MB # for reports"), timeout=300)
+    assert sql(c, "show work_mem") == "8MB"
+
+    failed = c.deploy("shop", service.replace("shared_buffers = 256MB", "work_mem = 16mb"), timeout=300, check=False)
+    assert failed.returncode == 1 and 'invalid value for parameter "work_mem"' in failed.stdout + failed.stderr, failed
+    wait_for(lambda: c.ctl("db", "status", "shop/db", check=False).returncode == 0, 120, every=2, message="the previous revision is ready")
+    assert sql(c, "show work_mem") == "8MB"
+
+
+@pytest.mark.parametrize("line, cause", [("work_men = 8MB", 'unrecognized configuration parameter "work_men"'),
+                                         ("Max_Connections = 20", "set max_connections to at least 25"),
+                                         ("wal_level = minimal", "set wal_level to replica or logical")])
+def test_a_member_does_not_start_with_a_parameter_that_patroni_would_ignore(image, line, cause):
+    variables = ["ORCA_MEMBER_NAME=db-1", "POSTGRES_MEMBERS=1", f"POSTGRES_PARAMETERS={line}"]
+    member = subprocess.run(["docker", "run", "--rm", "--network", "none", *(f"--env={one}" for one in variables), image],
+                            capture_output=True, text=True, timeout=120, check=False)
+    assert (member.returncode, member.stderr) == (1, f"orca-postgres: POSTGRES_PARAMETERS is invalid: {cause}\n")
+
+
 @pytest.mark.parametrize("has_check", [True, False])
 def test_db_restore_adds_no_disk_check_to_an_earlier_image(cluster, has_check):
     """Only the written file matters, so the image need not build."""

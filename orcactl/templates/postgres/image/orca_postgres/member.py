@@ -11,7 +11,7 @@ import time
 import traceback
 from typing import Any, Callable, Optional
 
-from . import archive, catch_up, disk, etcd, guards, patroni, recovery, rollback, timelines
+from . import archive, catch_up, disk, etcd, guards, parameters, patroni, recovery, rollback, timelines
 from .settings import DATA, MEMBER_PORT, RUN, SOCKETS, VOLUME, Failure, Settings, variable
 from .tools import request, say, write
 
@@ -377,6 +377,7 @@ class Member:
 def run(settings: Settings) -> int:
     if not os.access(VOLUME, os.W_OK):
         raise Failure(f"{VOLUME} must be owned by user {os.getuid()}")
+    parameters.check(settings.parameters)
     rollback.accept_request(data_token())
     remove_unfinished_copy()
     check_major_version(settings.service)

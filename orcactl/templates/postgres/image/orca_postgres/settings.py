@@ -3,6 +3,7 @@ import hashlib
 import hmac
 import os
 import pathlib
+import re
 from dataclasses import dataclass
 
 VOLUME = pathlib.Path("/var/lib/postgresql")
@@ -43,13 +44,24 @@ def variable(name: str) -> str:
     return os.environ[name]
 
 
+def _parse_value(text: str) -> str:
+    """Unlike in postgresql.conf, a value without quotes can contain spaces and punctuation."""
+    quoted = re.fullmatch(r"'((?:[^']|'')*)'\s*(?:#.*)?", text)
+    if quoted:
+        return quoted[1].replace("''", "'")
+    return re.split(r"\s#", text)[0].rstrip().strip("'")
+
+
 def parse_parameters(text: str) -> dict[str, str]:
     parameters = {}
     for line in filter(None, map(str.strip, text.splitlines())):
+        if line.startswith("#"):
+            continue
+
         name, equals, value = map(str.strip, line.partition("="))
-        if not equals or not name or not value:
+        if not equals or not re.fullmatch(r"[\w.]+", name) or not value:
             raise Failure(f"POSTGRES_PARAMETERS has an invalid line {line!r}: expected NAME = VALUE")
-        parameters[name] = value.strip("'")
+        parameters[name] = _parse_value(value)
     return parameters
 
 
