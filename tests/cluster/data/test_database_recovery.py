@@ -219,7 +219,7 @@ def test_an_abandoned_backup_loses_to_newer_backups_with_a_lower_timeline(databa
 
     def restore(ids):
         databases.ctl("stop shop/branched 2>&1")
-        for backup in ids.values():
+        for _, backup in sorted(ids.items()):  # the abandoned backup is restored last, and must not look newest
             databases.ctl(f"backup restore {backup} --yes 2>&1")
         databases.ctl("start shop/branched 2>&1")
         databases.wait_until_well("branched")

@@ -69,11 +69,11 @@ def test_only_the_founder_with_the_most_wal_completes_a_restore():
     assert plan_rollback(first, {"db-2": None, "db-3": late}, is_accepted=True).action == "wait"
 
 
-def test_backups_are_compared_by_wal_only_within_the_etcd_cluster_that_ran_last():
+def test_backups_are_compared_by_wal_only_within_the_etcd_cluster_that_started_last():
     def starters(*backups):
         members = [restored(number, 0, ("db-1", "db-2", "db-3")) for number in (1, 2, 3)]
         for member, backup in zip(members, backups):
-            member.backup_token, member.last_run, member.wal_position = backup
+            member.data_token, member.last_start, member.wal_position = backup
         return [me.name for me in members if plan_rollback(me, {one.name: one for one in members if one is not me}).action == "start"]
 
     assert starters(("old", 10, [3, 9, 1]), ("new", 21, [2, 5, 1]), ("new", 20, [2, 6, 1])) == ["db-3"]

@@ -24,8 +24,8 @@ class Facts:
     rolling_back: bool = False  # its data is from a snapshot, and must not start as it is
     from_backup: bool = False  # it was restored from a backup, so it may lack recent commits
     wal_position: list[int] = field(default_factory=list)  # of that data; empty until it is known
-    backup_token: str = ""  # of the etcd cluster in which the restored data last ran
-    last_run: float = 0  # when PostgreSQL last ran on the restored data; 0 if that is unknown
+    data_token: str = ""  # of the etcd cluster in which that data last ran
+    last_start: float = 0  # when the data last started in that cluster
 
 
 Peers = dict[str, Optional[Facts]]  # None: no answer
@@ -111,11 +111,11 @@ def _abandoned_backups(members: list[Facts]) -> set[str]:
     """Returns the members whose backups are from before an earlier restore or revert. Without an archive, a restore can lower the timeline number,
     so WAL positions are comparable only among members of one etcd cluster."""
     candidates = [one for one in members if any(one.wal_position)]
-    if not all(one.last_run for one in candidates):
+    if not all(one.from_backup and one.data_token for one in candidates):
         return set()
 
-    newest = max(candidates, key=lambda one: (one.last_run, one.name))
-    return {one.name for one in candidates if one.backup_token != newest.backup_token}
+    newest = max(candidates, key=lambda one: (one.last_start, one.name))
+    return {one.name for one in candidates if one.data_token != newest.data_token}
 
 
 def plan_rollback(me: Facts, peers: Peers, has_only_copy: bool = False, is_accepted: bool = False) -> Plan:
@@ -137,10 +137,10 @@ def plan_rollback(me: Facts, peers: Peers, has_only_copy: bool = False, is_accep
     if is_accepted and me.from_backup and "standby" in kept and "primary" not in kept:
         return Plan("start")
 
-    holders = [peer for peer in peers.values() if peer and peer.data != "none"]
-    abandoned = _abandoned_backups([me, *holders])
-    rank = {one.name: (one.name not in abandoned, one.wal_position) for one in [me, *holders]}
-    for peer in holders:
+    holders = [me, *(peer for peer in peers.values() if peer and peer.data != "none")]
+    abandoned = _abandoned_backups(holders)
+    rank = {one.name: (one.name not in abandoned, one.wal_position) for one in holders}
+    for peer in holders[1:]:
         if not peer.rolling_back or not peer.wal_position or (rank[peer.name], me.name) > (rank[me.name], peer.name):
             return Plan("wait", f"waiting for {peer.name} to complete the data rollback")
     return Plan("start")

@@ -68,7 +68,7 @@ class Member:
         self.settings_applied = False
         self.marker = ""
         self.wal_position: list[int] = []
-        self.backup_origin = rollback.backup_origin()
+        self.previous_start = (data_token(), DATA_TOKEN.stat().st_mtime) if DATA_TOKEN.exists() else ("", 0)
         self.tried_archive = False
         self.peer_deadline = time.monotonic() + ROLLBACK_PEER_TIMEOUT
         self.backup: Optional[threading.Thread] = None
@@ -84,7 +84,7 @@ class Member:
         if rollback.PENDING.exists():
             facts.data, facts.rolling_back, facts.wal_position = "standby", True, self.wal_position
             facts.from_backup = rollback.FROM_BACKUP.exists()
-            facts.last_run, facts.backup_token = self.backup_origin
+            facts.data_token, facts.last_start = self.previous_start
         elif has_data():
             facts.data = "standby" if (DATA / "standby.signal").exists() or (DATA / "backup_label").exists() else "primary"
         return facts
@@ -125,7 +125,7 @@ class Member:
             if guards.was_left_behind(dataclasses.replace(self.facts(), etcd=joined), data_token()):
                 raise Failure(f"{DIVERGED}: restarting, since Patroni would overwrite it")
 
-        if plan.action == "found":
+        if plan.action == "found" and not rollback.FROM_BACKUP.exists():  # backups are ranked by their own tokens
             write(DATA_TOKEN, etcd.token_of(plan.founders))
         try:
             process = self.etcd.found(plan.founders) if plan.action == "found" else self.etcd.join(plan.through) if plan.through else None
@@ -378,7 +378,7 @@ def run(settings: Settings) -> int:
     if not os.access(VOLUME, os.W_OK):
         raise Failure(f"{VOLUME} must be owned by user {os.getuid()}")
     parameters.check(settings.parameters)
-    rollback.accept_request(data_token())
+    rollback.accept_request()
     remove_unfinished_copy()
     check_major_version(settings.service)
     RUN.mkdir(mode=0o700, exist_ok=True)

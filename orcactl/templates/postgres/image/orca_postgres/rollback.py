@@ -23,29 +23,14 @@ ARCHIVE_STATUS = WAL / "archive_status"
 DUPLICATE_ERROR = "[045]"  # pgBackRest has a different file with this name
 
 
-def accept_request(data_token: str) -> None:
+def accept_request() -> None:
     if not SUPPORTED.exists():
         SUPPORTED.touch()
     if REQUEST.is_file():
-        _record_backup_origin(data_token)
         REQUEST.rename(PENDING)
         sync_folder(VOLUME)
     if not PENDING.exists():  # a sandbox or preview starts on the snapshot
         _remove_markers()
-
-
-def _record_backup_origin(data_token: str) -> None:
-    """The restore changes both values, so they are saved for a member that restarts during it."""
-    control_file = DATA / "global/pg_control"
-    if FROM_BACKUP.exists() and control_file.exists():
-        write(FROM_BACKUP, f"{control_file.stat().st_mtime} {data_token}")
-
-
-def backup_origin() -> tuple[float, str]:
-    """Returns when the restored data last ran, and in which etcd cluster. Returns 0 and an empty token if that is unknown."""
-    text = FROM_BACKUP.read_text() if FROM_BACKUP.exists() else ""
-    last_run, _, token = text.partition(" ")
-    return float(last_run or 0), token
 
 
 def _remove_markers() -> None:
