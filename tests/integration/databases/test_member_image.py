@@ -85,6 +85,9 @@ def test_an_invalid_parameter_fails_the_deploy(cluster, image):
 
 @pytest.mark.parametrize("line, cause", [("work_men = 8MB", 'unrecognized configuration parameter "work_men"'),
                                          ("Max_Connections = 20", "set max_connections to at least 25"),
+                                         ("wal_keep_size = 8192kB", "set wal_keep_size to at least 16MB"),
+                                         ("log_min_messages = panic\nwork_mem = ERROR", 'invalid value for parameter "work_mem": "ERROR"'),
+                                         ("recovery_min_apply_delay = 1h", "remove recovery_min_apply_delay, which Patroni manages"),
                                          ("wal_level = minimal", "set wal_level to replica or logical")])
 def test_a_member_does_not_start_with_a_parameter_that_patroni_would_ignore(image, line, cause):
     variables = ["ORCA_MEMBER_NAME=db-1", "POSTGRES_MEMBERS=1", f"POSTGRES_PARAMETERS={line}"]

@@ -59,7 +59,7 @@ def parse_parameters(text: str) -> dict[str, str]:
             continue
 
         name, equals, value = map(str.strip, line.partition("="))
-        if not equals or not re.fullmatch(r"[\w.]+", name) or not value:
+        if not equals or not re.fullmatch(r"[\w.]+", name) or not value or value.startswith("#"):
             raise Failure(f"POSTGRES_PARAMETERS has an invalid line {line!r}: expected NAME = VALUE")
         parameters[name] = _parse_value(value)
     return parameters
