@@ -69,19 +69,21 @@ def test_only_the_founder_with_the_most_wal_completes_a_restore():
     assert plan_rollback(first, {"db-2": None, "db-3": late}, is_accepted=True).action == "wait"
 
 
-def test_backups_are_compared_by_wal_only_within_the_etcd_cluster_that_started_last():
+def test_backups_are_compared_by_wal_only_within_the_newest_etcd_cluster():
     def starters(*backups):
         members = [restored(number, 0, ("db-1", "db-2", "db-3")) for number in (1, 2, 3)]
         for member, backup in zip(members, backups):
-            member.data_token, member.last_start, member.wal_position = backup
+            member.backup_token, member.ready_since, member.wal_position = backup
         return [me.name for me in members if plan_rollback(me, {one.name: one for one in members if one is not me}).action == "start"]
 
     assert starters(("old", 10, [3, 9, 1]), ("new", 21, [2, 5, 1]), ("new", 20, [2, 6, 1])) == ["db-3"]
     assert starters(("old", 10, [3, 9, 1]), ("new", 21, [0, 0, 0]), ("old", 11, [3, 8, 1])) == ["db-1"]
     assert starters(("old", 10, [3, 9, 1]), ("new", 21, []), ("new", 20, [2, 6, 1])) == []
+    assert starters(("", 0, [5, 1, 1]), ("old", 10, [3, 9, 1]), ("new", 20, [2, 6, 1])) == ["db-3"]
+    assert starters(("", 0, [1, 5, 1]), ("", 0, [1, 7, 1]), ("", 0, [1, 6, 1])) == ["db-2"]
 
     # A member with an earlier image compares only WAL, so the others must do the same.
-    assert starters(("", 0, [3, 9, 1]), ("new", 21, [2, 5, 1]), ("new", 20, [2, 6, 1])) == ["db-1"]
+    assert starters((None, 0, [3, 9, 1]), ("new", 21, [2, 5, 1]), ("new", 20, [2, 6, 1])) == ["db-1"]
 
 
 def test_accept_selects_a_restored_member_only_beside_a_replica_that_was_not_restored():

@@ -24,8 +24,8 @@ class Facts:
     rolling_back: bool = False  # its data is from a snapshot, and must not start as it is
     from_backup: bool = False  # it was restored from a backup, so it may lack recent commits
     wal_position: list[int] = field(default_factory=list)  # of that data; empty until it is known
-    data_token: str = ""  # of the etcd cluster in which that data last ran
-    last_start: float = 0  # when the data last started in that cluster
+    backup_token: Optional[str] = None  # of the etcd cluster in which the backed-up member was last ready; None: no backup, or an earlier image
+    ready_since: float = 0  # when the backed-up member became ready in that cluster
 
 
 Peers = dict[str, Optional[Facts]]  # None: no answer
@@ -111,15 +111,16 @@ def _abandoned_backups(members: list[Facts]) -> set[str]:
     """Returns the members whose backups are from before an earlier restore or revert. Without an archive, a restore can lower the timeline number,
     so WAL positions are comparable only among members of one etcd cluster."""
     candidates = [one for one in members if any(one.wal_position)]
-    if not all(one.from_backup and one.data_token for one in candidates):
+    if any(one.backup_token is None for one in candidates):
         return set()
 
-    newest = max(candidates, key=lambda one: (one.last_start, one.name))
-    return {one.name for one in candidates if one.data_token != newest.data_token}
+    newest = max(candidates, key=lambda one: (one.ready_since, one.name))
+    return {one.name for one in candidates if one.backup_token != newest.backup_token}
 
 
 def plan_rollback(me: Facts, peers: Peers, has_only_copy: bool = False, is_accepted: bool = False) -> Plan:
-    """The members may have stopped during a switchover, so their roles mean nothing. The one with the most WAL has every acknowledged commit."""
+    """The members may have stopped during a switchover, so their roles mean nothing. The one with the most WAL has every acknowledged commit,
+    unless its backup was abandoned."""
     # All members agree on etcd's founders. If each ignored whoever is silent at the moment, two of them could start.
     if me.from_backup and me.name not in me.etcd.founders:
         return Plan("wait", "waiting for the members that started first to complete the data rollback")

@@ -17,6 +17,7 @@ from .tools import request, say, write
 
 ACCEPTED = RUN / "accepted"
 DATA_TOKEN = VOLUME / "data-token"  # of the etcd cluster in which the data last ran
+READY_SINCE = VOLUME / "ready-since"  # when the member became ready, and the token of its etcd cluster
 DIVERGED = "this member's data has diverged from the other members after a restore or revert"
 ETCD_CRASHES = 5  # in a row, after which its data counts as damaged
 ETCD_PATIENCE = 20  # seconds without a majority, before the members are asked whether one can come back
@@ -44,6 +45,16 @@ def data_token() -> str:
     return DATA_TOKEN.read_text() if DATA_TOKEN.exists() else ""
 
 
+def backup_origin() -> tuple[float, Optional[str]]:
+    if not rollback.FROM_BACKUP.exists():
+        return 0, None
+    if not READY_SINCE.exists():
+        return 0, ""
+
+    since, token = READY_SINCE.read_text().split()
+    return float(since), token
+
+
 def remove_unfinished_copy() -> None:
     """pg_basebackup writes backup_label first and pg_control last. Patroni would leave what an interrupted one has written."""
     if (DATA / "backup_label").exists() and not (DATA / "global/pg_control").exists():
@@ -68,7 +79,8 @@ class Member:
         self.settings_applied = False
         self.marker = ""
         self.wal_position: list[int] = []
-        self.previous_start = (data_token(), DATA_TOKEN.stat().st_mtime) if DATA_TOKEN.exists() else ("", 0)
+        self.backup_origin = backup_origin()
+        self.ready_token = ""
         self.tried_archive = False
         self.peer_deadline = time.monotonic() + ROLLBACK_PEER_TIMEOUT
         self.backup: Optional[threading.Thread] = None
@@ -84,7 +96,7 @@ class Member:
         if rollback.PENDING.exists():
             facts.data, facts.rolling_back, facts.wal_position = "standby", True, self.wal_position
             facts.from_backup = rollback.FROM_BACKUP.exists()
-            facts.data_token, facts.last_start = self.previous_start
+            facts.ready_since, facts.backup_token = self.backup_origin
         elif has_data():
             facts.data = "standby" if (DATA / "standby.signal").exists() or (DATA / "backup_label").exists() else "primary"
         return facts
@@ -125,7 +137,7 @@ class Member:
             if guards.was_left_behind(dataclasses.replace(self.facts(), etcd=joined), data_token()):
                 raise Failure(f"{DIVERGED}: restarting, since Patroni would overwrite it")
 
-        if plan.action == "found" and not rollback.FROM_BACKUP.exists():  # backups are ranked by their own tokens
+        if plan.action == "found":
             write(DATA_TOKEN, etcd.token_of(plan.founders))
         try:
             process = self.etcd.found(plan.founders) if plan.action == "found" else self.etcd.join(plan.through) if plan.through else None
@@ -223,6 +235,7 @@ class Member:
         self.patroni_startup_deadline = time.monotonic() + PATRONI_STARTUP_TIMEOUT
         self.patroni_process = patroni.start(self.settings, archive.parameters(), catch_up.RESTORE_COMMAND if archive.is_wanted() else "")
         while self.patroni_process.poll() is None:
+            self.record_readiness()
             if not patroni.is_primary():
                 self.settings_applied = False
             elif not self.settings_applied:
@@ -230,6 +243,18 @@ class Member:
             time.sleep(1)
         if not self.ending:
             raise Failure(f"Patroni exited with code {self.patroni_process.returncode}")
+
+    def record_readiness(self) -> None:
+        """Only a ready member is known to have its cluster's data."""
+        token = self.etcd.state.token
+        if token in ("", self.ready_token) or self.why_not_ready():
+            return
+
+        try:
+            write(READY_SINCE, f"{time.time()} {token}")
+            self.ready_token = token
+        except OSError as error:  # a full disk must not stop the database
+            self.note("readiness", f"failed to write {READY_SINCE}: {error.strerror}")
 
     def apply_settings(self) -> None:
         try:
