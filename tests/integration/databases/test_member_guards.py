@@ -3,13 +3,14 @@ import random
 import sys
 import time
 
+import pytest
 from orca import ROOT
 
 sys.path.insert(0, str(ROOT / "orcactl/templates/postgres/image"))
 
 from orca_postgres import member  # noqa: E402
 from orca_postgres.guards import EtcdState, Facts, etcd_can_be_copied, etcd_is_abandoned, plan_empty_etcd, plan_unknown_database  # noqa: E402
-from orca_postgres.settings import parse_parameters  # noqa: E402
+from orca_postgres.settings import Failure, parse_parameters  # noqa: E402
 
 FOUNDERS = {"db-1": "a", "db-2": "b", "db-3": "c"}
 
@@ -108,3 +109,9 @@ def test_parameters_keep_their_values_and_lose_their_comments():
         value = "".join(generator.choices("a '#=\\", k=generator.randrange(8)))
         quoted, comment = value.replace("'", "''"), generator.choice(["", "#", " # it's 'x'"])
         assert parse_parameters(f"name = '{quoted}'{comment}") == {"name": value}
+
+
+@pytest.mark.parametrize("line", ["a", "a b = 1", "a = # x", "a = 'x # y", "a = 'x', 'y'"])
+def test_a_malformed_parameter_is_rejected(line):
+    with pytest.raises(Failure, match="POSTGRES_PARAMETERS has"):
+        parse_parameters(line)

@@ -402,7 +402,7 @@ class Member:
 def run(settings: Settings) -> int:
     if not os.access(VOLUME, os.W_OK):
         raise Failure(f"{VOLUME} must be owned by user {os.getuid()}")
-    parameters.check(settings.parameters)
+    parameters.check(settings)
     rollback.accept_request()
     remove_unfinished_copy()
     check_major_version(settings.service)

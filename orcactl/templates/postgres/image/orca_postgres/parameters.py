@@ -4,14 +4,14 @@ import re
 import subprocess
 import tempfile
 
-from .settings import Failure
+from .settings import Failure, Settings
 
 # Patroni ignores values outside these limits, and any value of a managed parameter.
 MINIMUMS = {"max_connections": "25", "max_wal_senders": "3", "wal_keep_size": "16MB", "max_locks_per_transaction": "32", "max_replication_slots": "4",
             "max_worker_processes": "2"}
 CHOICES = {"port": ["5432"], "listen_addresses": ["*", "0.0.0.0"], "hot_standby": ["on"], "wal_level": ["replica", "logical"]}
-MANAGED_PREFIXES = ("archive_cleanup_command", "cluster_name", "include", "primary_", "recovery_end_command", "recovery_min_apply_delay", "recovery_target",
-                    "restore_command")
+MANAGED_PREFIXES = ("archive_cleanup_command", "cluster_name", "config_file", "data_directory", "include", "primary_", "recovery_end_command",
+                    "recovery_min_apply_delay", "recovery_target", "restore_command")
 
 
 def _invalid(cause: str) -> Failure:
@@ -33,11 +33,12 @@ def _effective_value(name: str, parameters: dict[str, str]) -> str:
     return postgres.stdout.strip()
 
 
-def check(parameters: dict[str, str]) -> None:
-    _effective_value("port", parameters)
+def check(settings: Settings) -> None:
+    parameters = settings.parameters
+    _effective_value("port", parameters)  # PostgreSQL validates all of them
 
     for name in map(str.lower, parameters):
-        if name.startswith(MANAGED_PREFIXES):
+        if name.startswith(MANAGED_PREFIXES) or (settings.peers and name == "synchronous_standby_names"):
             raise _invalid(f"remove {name}, which Patroni manages")
         if name in MINIMUMS and int(_effective_value(name, parameters)) < int(_effective_value(name, MINIMUMS)):
             raise _invalid(f"set {name} to at least {MINIMUMS[name]}")

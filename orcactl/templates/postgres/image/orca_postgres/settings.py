@@ -44,12 +44,14 @@ def variable(name: str) -> str:
     return os.environ[name]
 
 
-def _parse_value(text: str) -> str:
+def _parse_value(name: str, text: str) -> str:
     """Unlike in postgresql.conf, a value without quotes can contain spaces and punctuation."""
     quoted = re.fullmatch(r"'((?:[^']|'')*)'\s*(?:#.*)?", text)
     if quoted:
         return quoted[1].replace("''", "'")
-    return re.split(r"\s#", text)[0].rstrip().strip("'")
+    if text.startswith("'"):
+        raise Failure(f"POSTGRES_PARAMETERS has invalid quotes in {name}: quote the whole value, and double each quote inside it")
+    return re.split(r"\s#", text)[0].rstrip()
 
 
 def parse_parameters(text: str) -> dict[str, str]:
@@ -61,7 +63,7 @@ def parse_parameters(text: str) -> dict[str, str]:
         name, equals, value = map(str.strip, line.partition("="))
         if not equals or not re.fullmatch(r"[\w.]+", name) or not value or value.startswith("#"):
             raise Failure(f"POSTGRES_PARAMETERS has an invalid line {line!r}: expected NAME = VALUE")
-        parameters[name] = _parse_value(value)
+        parameters[name] = _parse_value(name, value)
     return parameters
 
 
