@@ -197,8 +197,11 @@ const char *image_rehearsal_why_obsolete(const struct api_cache *cache, const Mo
 }
 
 bool image_rehearsal_awaits_build(const struct api_cache *cache, const Model__Operation *operation, int64_t now_ms) {
+  if (!operation->rehearsal->update)
+    return false;
+
   bool is_planning = strcmp(PB_STR(operation->phase), REHEARSAL_PHASE_PLAN) == 0;
-  bool is_finishing = operation->rehearsal->update && strcmp(PB_STR(operation->phase), OPERATION_PHASE_CLEANUP) == 0;
+  bool is_finishing = strcmp(PB_STR(operation->phase), OPERATION_PHASE_CLEANUP) == 0;
   if ((is_planning || is_finishing) && newer_build(cache, operation))
     return true;
   if (!is_planning || now_ms - operation->created_ms > BUILD_WAIT_MS)

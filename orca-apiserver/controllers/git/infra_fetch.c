@@ -115,7 +115,7 @@ static int64_t request_time_ms(const struct infra_sync *s, const Model__GitState
     return infra_waiting_since_ms(s);
 
   /* The master of an interrupted deploy may have had queued pushes. */
-  return git_deploying_master(state) ? state->ms : controller_now_ms(s->ctx);
+  return state && git_deploying_master(state) ? state->ms : controller_now_ms(s->ctx);
 }
 
 void infra_start_fetch(struct infra_sync *s) {
