@@ -129,8 +129,15 @@ class Browser:
         self.clicks += 1
 
     def fill(self, selector, text):
-        wait_for(lambda: self.run(f"(() => {{ const e = document.querySelector({json.dumps(selector)}); e?.focus(); e?.select?.(); return !!e }})()"), message=selector)
-        self.call("Input.insertText", text=text)
+        """Selects and replaces an input's value in one step. If the page proposed a value in between, the text would be appended to it."""
+        script = f"""(() => {{
+            const e = document.querySelector({json.dumps(selector)});
+            e?.focus();
+            e?.select?.();
+            return e && {{ replaced: e.matches("input") && document.execCommand("insertText", false, {json.dumps(text)}) }};
+        }})()"""
+        if not wait_for(lambda: self.run(script), message=selector)["replaced"]:
+            self.call("Input.insertText", text=text)
 
     def press(self, key, times=1, control=False):
         for _ in range(times):

@@ -392,6 +392,7 @@ def test_leaving_asks_while_databases_start_and_missing_secrets_are_awaited(b, c
     b.click("Review")
     b.click("Deploy", timeout=30)
     b.sees("Waiting for secrets", "Set secret MOTTO", timeout=30)
+    assert "MOTTO" in c.api("GET", "/api/v1/projects/own/repository").text
     c.ctl("secrets", "set", "MOTTO", "only-an-example", "-p", "own")
     b.sees("Deployed", timeout=90)
 
