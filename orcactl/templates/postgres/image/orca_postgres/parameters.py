@@ -1,10 +1,10 @@
 """Validates POSTGRES_PARAMETERS. Patroni only logs an invalid setting, and starts PostgreSQL without it."""
 import pathlib
 import re
-import subprocess
 import tempfile
 
 from .settings import Failure, Settings
+from .tools import attempt
 
 # Patroni ignores values outside these limits, and any value of a managed parameter.
 MINIMUMS = {"max_connections": "25", "max_wal_senders": "3", "wal_keep_size": "16MB", "max_locks_per_transaction": "32", "max_replication_slots": "4",
@@ -24,8 +24,7 @@ def _effective_value(name: str, parameters: dict[str, str]) -> str:
     with tempfile.TemporaryDirectory() as directory:
         pathlib.Path(directory, "postgresql.conf").write_text("".join(f"{key} = '{value}'\n" for key, value in quoted.items()))
         pathlib.Path(directory, "postgresql.auto.conf").touch()
-        postgres = subprocess.run(["postgres", "-C", name, "-D", directory, "--log_line_prefix=", "--log_min_messages=warning", "--log_destination=stderr"],
-                                  capture_output=True, text=True, timeout=60, check=False)
+        postgres = attempt("postgres", "-C", name, "-D", directory, "--log_line_prefix=", "--log_min_messages=warning", "--log_destination=stderr")
 
     if postgres.returncode:
         log = " ".join(postgres.stderr.split())

@@ -15,11 +15,16 @@ def say(text: str) -> None:
     print(f"orca-postgres: {text}", file=sys.stderr, flush=True)
 
 
-def run(*argv: str, text: str = "", env: Optional[dict[str, str]] = None, timeout: Optional[float] = 60) -> str:
+def attempt(*argv: str, text: str = "", env: Optional[dict[str, str]] = None, timeout: Optional[float] = 60) -> "subprocess.CompletedProcess[str]":
+    """The caller checks the exit code."""
     try:
-        done = subprocess.run(argv, input=text, env=env, capture_output=True, text=True, timeout=timeout, check=False)
+        return subprocess.run(argv, input=text, env=env, capture_output=True, text=True, timeout=timeout, check=False)
     except subprocess.TimeoutExpired:
         raise Failure(f"{argv[0]} timed out after {timeout} s") from None
+
+
+def run(*argv: str, text: str = "", env: Optional[dict[str, str]] = None, timeout: Optional[float] = 60) -> str:
+    done = attempt(*argv, text=text, env=env, timeout=timeout)
     if done.returncode != 0:
         said = " ".join((done.stderr + done.stdout).split())
         raise Failure(f"{argv[0]}: {said[max(said.find('ERROR'), 0):][:600]}")
