@@ -24,7 +24,8 @@ class Facts:
     rolling_back: bool = False  # its data is from a snapshot, and must not start as it is
     from_backup: bool = False  # it was restored from a backup, so it may lack recent commits
     wal_position: list[int] = field(default_factory=list)  # of that data; empty until it is known
-    backup_token: Optional[str] = None  # of the etcd cluster in which the backed-up member was last ready; None: no backup, or an earlier image
+    # The etcd cluster in which the backed-up member was last ready. Empty: unknown. None: the member was not restored, or runs an earlier image.
+    backup_token: Optional[str] = None
     ready_since: float = 0  # when the backed-up member became ready in that cluster
 
 
@@ -115,7 +116,7 @@ def _abandoned_backups(members: list[Facts]) -> set[str]:
         return set()
 
     newest = max(candidates, key=lambda one: (one.ready_since, one.name))
-    return {one.name for one in candidates if one.backup_token != newest.backup_token}
+    return {one.name for one in candidates if one.backup_token not in ("", newest.backup_token)}
 
 
 def plan_rollback(me: Facts, peers: Peers, has_only_copy: bool = False, is_accepted: bool = False) -> Plan:

@@ -48,11 +48,12 @@ def data_token() -> str:
 def backup_origin() -> tuple[float, Optional[str]]:
     if not rollback.FROM_BACKUP.exists():
         return 0, None
-    if not READY_SINCE.exists():
-        return 0, ""
 
-    since, token = READY_SINCE.read_text().split()
-    return float(since), token
+    try:
+        since, token = READY_SINCE.read_text().split()
+        return float(since), token
+    except (FileNotFoundError, ValueError):
+        return 0, ""
 
 
 def remove_unfinished_copy() -> None:
@@ -81,6 +82,7 @@ class Member:
         self.wal_position: list[int] = []
         self.backup_origin = backup_origin()
         self.ready_token = ""
+        self.ready_since = 0.0
         self.tried_archive = False
         self.peer_deadline = time.monotonic() + ROLLBACK_PEER_TIMEOUT
         self.backup: Optional[threading.Thread] = None
@@ -246,13 +248,14 @@ class Member:
 
     def record_readiness(self) -> None:
         """Only a ready member is known to have its cluster's data."""
-        token = self.etcd.state.token
-        if token in ("", self.ready_token) or self.why_not_ready():
+        token, now = self.etcd.state.token, time.time()
+        is_recorded = token == self.ready_token and self.ready_since <= now  # the clock may have been corrected
+        if not token or is_recorded or self.why_not_ready():
             return
 
         try:
-            write(READY_SINCE, f"{time.time()} {token}")
-            self.ready_token = token
+            write(READY_SINCE, f"{now} {token}")
+            self.ready_token, self.ready_since = token, now
         except OSError as error:  # a full disk must not stop the database
             self.note("readiness", f"failed to write {READY_SINCE}: {error.strerror}")
 
