@@ -46,13 +46,13 @@ struct rig_call { /* what the core has asked of Docker */
   enum err_code outcome;
   struct agent_container made; /* CREATE: what was asked for */
   unsigned image;
-  uint64_t prepares;                               /* PREPARE: for what */
-  struct agent_container snapshot[MAX_CONTAINERS]; /* LIST: as it was when Docker looked */
+  uint64_t prepares; /* PREPARE: for what */
   unsigned snapshot_count;
   struct agent_found_network nets[MAX_NETWORKS];
   unsigned net_count;
   char text[AGENT_CONTAINER_ID];
   struct agent_container seen;
+  struct agent_container snapshot[]; /* LIST: the containers that Docker listed. Other calls do not allocate it, because it is large. */
 };
 
 struct rig_event {

@@ -184,7 +184,8 @@ void rig_take_actions(void) {
     if (a->kind == AGENT_ACT_GONE || a->kind == AGENT_ACT_RESOLVED || a->kind == AGENT_ACT_EVENT)
       continue;
     assert_true(rig.pending_count < MAX_PENDING);
-    struct rig_call *p = calloc(1, sizeof *p);
+    size_t snapshot_size = a->kind == AGENT_ACT_LIST ? sizeof rig.containers : 0;
+    struct rig_call *p = calloc(1, sizeof *p + snapshot_size);
     p->act = *a;
     if (a->kind == AGENT_ACT_INSTANCE)
       carry_out(p);
@@ -227,7 +228,7 @@ void rig_run_effect(struct rig_call *p) {
       effect(p);
     break;
   case AGENT_ACT_LIST:
-    memcpy(p->snapshot, rig.containers, sizeof rig.containers);
+    memcpy(p->snapshot, rig.containers, rig.container_count * sizeof *rig.containers);
     p->snapshot_count = rig.container_count;
     memcpy(p->nets, rig.networks, sizeof rig.networks);
     p->net_count = rig.network_count;
