@@ -15,7 +15,7 @@ int snapshot_postgres_check_image(const char *volume, struct err *err);
 /* Makes the member complete a rollback at its next start. */
 int snapshot_postgres_request_rollback(const char *volume, struct err *err);
 
-/* Requests a rollback in a volume that was restored from a backup, so that all members continue from the one with the most WAL. Does nothing if the
+/* Requests a rollback in a volume that was restored from a backup, so that all members continue from the same backup. Does nothing if the
  * volume has no PostgreSQL data, or if its member image does not support rollbacks. */
 int snapshot_postgres_finish_restore(const char *volume, struct err *err);
 

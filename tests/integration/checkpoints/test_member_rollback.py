@@ -81,6 +81,7 @@ def test_backups_are_compared_by_wal_only_within_the_newest_etcd_cluster():
     assert starters(("old", 10, [3, 9, 1]), ("new", 21, []), ("new", 20, [2, 6, 1])) == []
     assert starters(("", 0, [1, 900, 1]), ("", 0, [1, 800, 1]), ("new", 5, [1, 10, 1])) == ["db-1"]
     assert starters(("", 0, [1, 1, 1]), ("old", 10, [3, 9, 1]), ("new", 20, [2, 6, 1])) == ["db-3"]
+    assert starters(("", 0, [5, 1, 1]), ("old", 10, [3, 9, 1]), ("new", 20, [2, 6, 1])) == ["db-1"]
     assert starters(("", 0, [1, 5, 1]), ("", 0, [1, 7, 1]), ("", 0, [1, 6, 1])) == ["db-2"]
 
     # A member with an earlier image compares only WAL, so the others must do the same.
