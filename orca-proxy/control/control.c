@@ -50,9 +50,8 @@ static int start_workers(struct control *c, unsigned count, struct err *err) {
     c->worker_count++;
     if (server)
       worker_tls(c->workers[i], tls_server_ref(server));
-    if (c->sites)
-      worker_sites(c->workers[i], sites_ref(c->sites));
   }
+  control_sites_publish(c);
   for (unsigned i = 0; i < count; i++)
     if (worker_start(c->workers[i], err) < 0)
       return -1;

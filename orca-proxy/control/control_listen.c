@@ -145,6 +145,9 @@ void control_listen_follow(struct control *c) {
   changed |= follow_api(c, false, &api);
   changed |= follow_https(c, false, &http);
   changed |= follow_http(c, &http);
+
+  /* A worker redirects to HTTPS once it has a certificate, so the port must be open first. It needs the certificate before it accepts there. */
+  control_sites_publish(c);
   if (changed && give_sockets(c, &err) < 0)
     http = err;
   if (changed)

@@ -121,15 +121,18 @@ static int use_sites(struct control *c, const Node__Sites *message, struct err *
     log_warn("some certificates are unusable", "count", log_u64(skipped));
   sites_free(c->sites);
   c->sites = sites;
-  for (unsigned i = 0; i < c->worker_count; i++)
-    worker_sites(c->workers[i], sites_ref(sites));
   return 0;
+}
+
+void control_sites_publish(const struct control *c) {
+  for (unsigned i = 0; c->sites && i < c->worker_count; i++)
+    worker_sites(c->workers[i], sites_ref(c->sites));
 }
 
 int control_sites_apply(struct control *c, const Node__Sites *message, struct err *err) {
   if (use_sites(c, message, err) < 0)
     return -1;
-  control_listen_follow(c);
+  control_listen_follow(c); /* also publishes the certificates */
   control_link_ack(c);
   save(c, message); /* last: writing takes longer than all the rest */
   return 0;

@@ -312,6 +312,14 @@ class Cluster:
                 raise AssertionError("the daemons did not end on SIGTERM") from None
             self.supervisor = None
 
+    def env_with_library(self, name, source):
+        """Compiles the C source, and returns the cluster's environment with that library in LD_PRELOAD."""
+        library = self.dir / f"{name}.so"
+        subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-o", library, "-"], input=source, text=True, check=True, timeout=60)
+
+        asan_options = filter(None, [self.env.get("ASAN_OPTIONS"), "verify_asan_link_order=0"])
+        return {**self.env, "LD_PRELOAD": str(library), "ASAN_OPTIONS": ":".join(asan_options)}
+
     def pid(self, daemon):
         return int((self.run / "run" / f"{daemon}.pid").read_text())
 

@@ -40,9 +40,7 @@ def log_in(c, registry):
 
 
 def join_arm(c):
-    library = c.dir / "uname.so"
-    subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-o", library, "-"], input=UNAME, text=True, check=True)
-    plain, c.env = c.env, {**c.env, "LD_PRELOAD": str(library), "ASAN_OPTIONS": "verify_asan_link_order=0"}
+    plain, c.env = c.env, c.env_with_library("uname", UNAME)
     try:
         return c.join("arm")
     finally:
