@@ -55,6 +55,7 @@ struct worker_shared {
   struct worker_events events;
   const struct table *_Atomic table;
   _Atomic bool stopping, pausing, draining;
+  _Atomic uint16_t https_port;  /* for redirects */
   unsigned clients_max;         /* of one worker */
   struct request_log *requests; /* NULL: none */
   struct spans *spans;

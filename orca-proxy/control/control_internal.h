@@ -161,7 +161,7 @@ void control_spans_follow(struct control *c); /* call it when the settings may h
 int control_tickets_open(struct control *c, struct err *err); /* before there are certificates */
 void control_tickets_close(struct control *c);                /* after the workers have ended */
 void control_sites_open(struct control *c);                   /* loads the saved certificates */
-void control_sites_publish(const struct control *c);          /* passes the current certificates to the workers */
+void control_sites_publish(struct control *c);                /* passes the certificates and the HTTPS port to the workers */
 int control_sites_apply(struct control *c, const Node__Sites *message, struct err *err);
 
 /* control_listen.c: the addresses of HTTP and of the API. */

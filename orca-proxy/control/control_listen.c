@@ -146,7 +146,7 @@ void control_listen_follow(struct control *c) {
   changed |= follow_https(c, false, &http);
   changed |= follow_http(c, &http);
 
-  /* A worker redirects to HTTPS once it has a certificate, so the port must be open first. It needs the certificate before it accepts there. */
+  /* Publish after the HTTPS port opens, because workers redirect to it, and before give_sockets(), because handshakes need the certificates. */
   control_sites_publish(c);
   if (changed && give_sockets(c, &err) < 0)
     http = err;

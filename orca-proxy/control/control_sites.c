@@ -110,9 +110,8 @@ void control_tickets_close(struct control *c) {
 /* ---- certificates ---- */
 
 static int use_sites(struct control *c, const Node__Sites *message, struct err *err) {
-  uint16_t port = routes_https_port(c->routes);
   size_t skipped;
-  struct sites *sites = sites_new(c->sites, message, port ? port : c->daemon->config.port_https, &skipped, err);
+  struct sites *sites = sites_new(c->sites, message, &skipped, err);
   if (!sites)
     return -1;
   if (sites_tls(sites))
@@ -124,7 +123,11 @@ static int use_sites(struct control *c, const Node__Sites *message, struct err *
   return 0;
 }
 
-void control_sites_publish(const struct control *c) {
+void control_sites_publish(struct control *c) {
+  /* If no HTTPS port is open, redirect to the configured one. The listen error is reported. */
+  uint16_t port = c->listen.https_port ? c->listen.https_port : control_https_port(c);
+  atomic_store_explicit(&c->shared.https_port, port, memory_order_relaxed);
+
   for (unsigned i = 0; c->sites && i < c->worker_count; i++)
     worker_sites(c->workers[i], sites_ref(c->sites));
 }

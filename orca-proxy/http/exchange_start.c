@@ -95,8 +95,9 @@ bool exchange_answer_site(struct worker *w, struct client *c, const struct head 
   if (!s || s->stays_http || serial_is_https(h, &peer))
     return false;
   char port[8] = "";
-  if (sites_port(w->sites) != 443)
-    snprintf(port, sizeof port, ":%u", sites_port(w->sites));
+  uint16_t https_port = atomic_load_explicit(&w->shared->https_port, memory_order_relaxed);
+  if (https_port != 443)
+    snprintf(port, sizeof port, ":%u", https_port);
   int n = snprintf((char *)w->out, sizeof w->out, "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://%s%s%.*s%.*s\r\nContent-Length: 0\r\n%s\r\n",
                    t.host, port, (int)t.path.len, (const char *)t.path.at, (int)t.query.len, t.query.len ? (const char *)t.query.at : "", connection);
   exchange_record_refusal(w, c, h, s, 308, (size_t)n);

@@ -10,7 +10,6 @@
 struct sites {
   atomic_uint count;
   uint64_t version;
-  uint16_t port;
   struct tls_server *tls;
   char *token, *answer;
   struct site_secret *secrets;
@@ -68,7 +67,7 @@ const char *sites_secret(const struct sites *s, const char *service, const char 
   return NULL;
 }
 
-struct sites *sites_new(const struct sites *before, const Node__Sites *message, uint16_t https_port, size_t *skipped, struct err *err) {
+struct sites *sites_new(const struct sites *before, const Node__Sites *message, size_t *skipped, struct err *err) {
   struct sites *s = calloc(1, sizeof *s);
   *skipped = 0;
   if (!s) {
@@ -77,7 +76,6 @@ struct sites *sites_new(const struct sites *before, const Node__Sites *message, 
   }
   atomic_init(&s->count, 1);
   s->version = PB_GET(message, version, 0);
-  s->port = https_port;
   if (keep_secrets(s, message) < 0) {
     err_set(err, ERR_MEMORY, "out of memory for secrets");
     sites_free(s);
@@ -124,10 +122,6 @@ void sites_free(struct sites *s) {
 
 uint64_t sites_version(const struct sites *s) {
   return s->version;
-}
-
-uint16_t sites_port(const struct sites *s) {
-  return s->port;
 }
 
 struct tls_server *sites_tls(const struct sites *s) {

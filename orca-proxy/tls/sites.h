@@ -18,12 +18,11 @@ struct sites;
 
 /* before: the earlier version, whose unchanged certificates are used again; NULL: none. Invalid certificates are skipped and counted. Returns NULL
  * when memory runs out. */
-struct sites *sites_new(const struct sites *before, const Node__Sites *message, uint16_t https_port, size_t *skipped, struct err *err);
+struct sites *sites_new(const struct sites *before, const Node__Sites *message, size_t *skipped, struct err *err);
 struct sites *sites_ref(struct sites *s);
 void sites_free(struct sites *s); /* releases a reference; the last one frees it. Accepts NULL */
 
 uint64_t sites_version(const struct sites *s);
-uint16_t sites_port(const struct sites *s);          /* the port for redirects to HTTPS */
 struct tls_server *sites_tls(const struct sites *s); /* borrowed; NULL: there is no certificate */
 bool sites_answer(
     const struct sites *s); /* returns whether there are certificates or challenges, which plain HTTP requests must be checked against */

@@ -50,6 +50,13 @@ def wait_for(what, timeout=20.0, every=0.02, message=None):
         time.sleep(max(every, min(every + (now - began) / 10, every * SLOWER_POLLING, end - now)))
 
 
+def with_preload(env, library):
+    """Puts the library first in LD_PRELOAD, and makes AddressSanitizer accept that."""
+    libraries = filter(None, [str(library), env.get("LD_PRELOAD")])
+    asan_options = filter(None, [env.get("ASAN_OPTIONS"), "verify_asan_link_order=0"])
+    return {**env, "LD_PRELOAD": ":".join(libraries), "ASAN_OPTIONS": ":".join(asan_options)}
+
+
 def docker(*args, check=True):
     done = subprocess.run(["docker", *args], capture_output=True, text=True, check=False, timeout=180)
     if check and done.returncode:
@@ -286,9 +293,9 @@ class Cluster:
         if "PYTEST_CURRENT_TEST" not in os.environ or self.programs != BIN:
             return self.env
 
-        from api_responses.recording import Recording  # benchmarks do not install jsonschema
+        from api_responses.recording import Recording, library  # benchmarks do not install jsonschema
         self.recording = self.recording or Recording()
-        return self.recording.environment(self.env)
+        return with_preload(self.recording.environment(self.env), library())
 
     def start(self):
         self.supervisor = subprocess.Popen([str(ROOT / "deploy/local/supervise"), str(self.programs), str(self.run)], start_new_session=True,
@@ -316,9 +323,7 @@ class Cluster:
         """Compiles the C source, and returns the cluster's environment with that library in LD_PRELOAD."""
         library = self.dir / f"{name}.so"
         subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-o", library, "-"], input=source, text=True, check=True, timeout=60)
-
-        asan_options = filter(None, [self.env.get("ASAN_OPTIONS"), "verify_asan_link_order=0"])
-        return {**self.env, "LD_PRELOAD": str(library), "ASAN_OPTIONS": ":".join(asan_options)}
+        return with_preload(self.env, library)
 
     def pid(self, daemon):
         return int((self.run / "run" / f"{daemon}.pid").read_text())

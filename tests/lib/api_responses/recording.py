@@ -66,9 +66,7 @@ class Recording:
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="orca-test-responses-"))
 
     def environment(self, base: dict[str, str]) -> dict[str, str]:
-        preload = filter(None, [str(library()), base.get("LD_PRELOAD")])
-        asan_options = filter(None, [base.get("ASAN_OPTIONS"), "verify_asan_link_order=0"])
-        return {**base, "LD_PRELOAD": ":".join(preload), "ASAN_OPTIONS": ":".join(asan_options), "ORCA_TEST_RESPONSES": str(self.directory)}
+        return {**base, "ORCA_TEST_RESPONSES": str(self.directory)}
 
     @classmethod
     def load_document(cls, fetch: Callable[[], Json]) -> None:
