@@ -24,6 +24,7 @@
 #include "orca-agent/containers/start_check.h"
 #include "orca-agent/containers/stop_delay.h"
 #include "orca-agent/containers/subpath_hold.h"
+#include "orca-agent/gc/cleaner.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/wasm/wasm_image.h"
 
@@ -135,8 +136,10 @@ static void on_inspected(void *arg, const struct docker_reply *reply) {
     ev.code = err.code;
     ev.text = err.msg;
   }
-  if (ev.code == ERR_NONE && c.ours)
+  if (ev.code == ERR_NONE && c.ours) {
+    cleaner_note_inspected(d->ctx->cleaner, reply->json);
     image_volumes_note_inspected(d->ctx->image_volumes, reply->json, agent_core_find(d->ctx->agent->core, d->act.instance));
+  }
   if (ev.code == ERR_NONE && exit_check_needed(d->ctx, &d->act, &c))
     exit_check(d->ctx, &d->act, &c);
   else

@@ -326,11 +326,9 @@ static bool is_due(const struct cleaner *c, int64_t now_ms) {
          cron_next(&cron, c->last_ms / 1000, NULL, NULL, &next) && next * 1000 <= now_ms;
 }
 
-static void note_image(struct cleaner *c, const json_t *container, int64_t now_ms) {
-  const json_t *labels = json_object_get(container, "Labels");
-  const char *image = json_text_or_null(container, "ImageID"), *project = json_text_or_null(labels, AGENT_LABEL_PROJECT),
-             *service = json_text_or_null(labels, AGENT_LABEL_SERVICE), *number = json_text_or_null(labels, AGENT_LABEL_INSTANCE),
-             *sidecar = json_text_or_null(labels, AGENT_LABEL_CONTAINER);
+static void note_image(struct cleaner *c, const char *image, const json_t *labels, int64_t now_ms) {
+  const char *project = json_text_or_null(labels, AGENT_LABEL_PROJECT), *service = json_text_or_null(labels, AGENT_LABEL_SERVICE),
+             *number = json_text_or_null(labels, AGENT_LABEL_INSTANCE), *sidecar = json_text_or_null(labels, AGENT_LABEL_CONTAINER);
   char id[INSTANCE_ID_MAX], repository[256] = "";
   if (!image || !project || !service || !number || strlen(image) > 100)
     return;
@@ -346,7 +344,7 @@ static void note_image(struct cleaner *c, const json_t *container, int64_t now_m
 void cleaner_note(struct cleaner *c, const json_t *containers) {
   int64_t now_ms = loop_wall(c->agent->loop) / NS_PER_MS;
   struct err err;
-  json_each(container, containers) note_image(c, container, now_ms);
+  json_each(container, containers) note_image(c, json_text_or_null(container, "ImageID"), json_object_get(container, "Labels"), now_ms);
   if (!c->run && gc_record_save(&c->record, &err) < 0)
     log_warn("failed to save image usage records", "error", err.msg);
   if (c->run || !c->agent->core->have_desired || !is_due(c, now_ms))
@@ -355,6 +353,11 @@ void cleaner_note(struct cleaner *c, const json_t *containers) {
   const Model__GcPolicy *policy = policy_of(c->agent);
   if (start(c, policy && PB_GET(policy, dry_run, false), &err) < 0)
     log_warn("failed to remove unused images", "error", err.msg);
+}
+
+void cleaner_note_inspected(struct cleaner *c, const json_t *container) {
+  const json_t *labels = json_object_get(json_object_get(container, "Config"), "Labels");
+  note_image(c, json_text_or_null(container, "Image"), labels, loop_wall(c->agent->loop) / NS_PER_MS);
 }
 
 void cleaner_adopt_image(struct cleaner *c, const char *id) {

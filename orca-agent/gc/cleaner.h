@@ -19,6 +19,8 @@ void cleaner_close(struct cleaner *c); /* once Docker's and the masters' calls h
 
 /* Takes Docker's list of this node's containers (GET /containers/json): records which images are in use, and starts what [gc] schedule says. */
 void cleaner_note(struct cleaner *c, const json_t *containers);
+/* Records that the image of a container (GET /containers/ID/json) is in use. A short-lived container may never appear in a list. */
+void cleaner_note_inspected(struct cleaner *c, const json_t *container);
 /* Records an image that no container may ever use, so that it is removed once the cluster no longer needs it. */
 void cleaner_adopt_image(struct cleaner *c, const char *id);
 /* Answers the call when everything is done. */

@@ -22,7 +22,7 @@ struct gc_rules gc_rules_for(const Model__GcPolicy *policy, unsigned disk_percen
   return rules;
 }
 
-/* By repository, the newest images first. */
+/* By repository, the most recently used images first. */
 static int by_age(const void *a, const void *b) {
   const struct gc_item *x = a, *y = b;
   int order = x->kind == y->kind ? strcmp(x->repository, y->repository) : (int)x->kind - (int)y->kind;

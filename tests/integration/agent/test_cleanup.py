@@ -1,5 +1,6 @@
 """Unused images, containers and volumes go; what a service, its rollback or another program needs stays."""
 import json
+import time
 
 import pytest
 from orca import Cluster, busybox_image, docker, wait_for
@@ -16,7 +17,10 @@ def test_cleanup_removes_what_nobody_needs():
     try:
         with PrivateDocker() as d:
             d.load("orca-cleanup/base:1")
-            for n in range(1, 6):  # images that differ in their configuration only
+            for n in range(5, 0, -1):  # images that differ in their configuration only
+                if n == 1:  # built last but used first; Docker lists creation times in whole seconds
+                    second = int(time.time())
+                    wait_for(lambda second=second: int(time.time()) > second)
                 d.docker("build", "-q", "-t", f"orca-cleanup/web:{n}", "-", input=f"FROM orca-cleanup/base:1\nLABEL n={n}\n")
             d.docker("tag", "orca-cleanup/web:1", "orca-cleanup/web:first")
             d.docker("build", "-q", "-t", "theirs:1", "-", input="FROM orca-cleanup/base:1\nLABEL theirs=1\n")
@@ -37,7 +41,7 @@ def test_cleanup_removes_what_nobody_needs():
                 names = {item["name"] for item in planned["nodes"][0]["items"]}
                 assert names & {"orca-cleanup/web:1", "orca-cleanup/web:first"}
                 done = c.ctl("cleanup").stdout
-                # 4 runs, 3 is where a rollback returns to, 2 is the newest of the others; 5 was never this cluster's.
+                # 4 runs, 3 is where a rollback returns to, 2 is the most recently used of the others; 5 was never this cluster's.
                 assert before - images() == {"orca-cleanup/web:1", "orca-cleanup/web:first"}, done
                 assert "Freed" in done
                 assert "theirs" in d.docker("volume", "ls", "-q") and d.docker("ps", "-aq", "--filter", "name=theirs")
