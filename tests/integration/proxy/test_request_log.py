@@ -58,7 +58,11 @@ def requests(c, name, *options):
 
 def test_requests_of_all_proxies_are_merged(cluster):
     c = cluster
-    assert c.get("web.test", "/env?one").status == at_n2(c, "web.test", "/env?two") == 200
+    # A proxy timestamps a request after it has sent the response, so the client's next request could overtake it.
+    assert c.get("web.test", "/env?one").status == 200
+    wait_for(lambda: requests(c, "web", "--grep", "one"), message="n1 has logged its request")
+    assert at_n2(c, "web.test", "/env?two") == 200
+    wait_for(lambda: requests(c, "web", "--grep", "two"), message="n2 has logged its request")
     assert c.get("web.test", "/env?three", headers={"X-Large": "x" * 2000}).status == 431
     found = [re.fullmatch(r"\d{4}-\S+Z 127\.\S+ (\d+) GET web\.test/env\?(\w+) [\d.]+ms \d+B (\S+)", line).groups() for line in requests(c, "web", "--grep", "env")]
     assert found == [("200", "one", "web.1"), ("200", "two", "web.1"), ("431", "three", "-")]
