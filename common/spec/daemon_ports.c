@@ -99,9 +99,39 @@ static int refuse(const struct node_config *node, uint32_t port, const char *own
   return err_set(err, ERR_DENIED, "port %u is reserved for %s: choose another port%s", port, owner, remedy(node, port, owner));
 }
 
+static uint32_t proxy_port(const struct node_config *node, const Model__ClusterSpec *cluster, bool https) {
+  if (https)
+    return cluster ? PB_GET(cluster, https_port, node->port_https) : node->port_https;
+  return cluster ? PB_GET(cluster, http_port, node->port_http) : node->port_http;
+}
+
+/* Returns the owner of a TCP port, ignoring the proxy's HTTP and HTTPS ports; NULL: none. */
+static const char *owner_besides_proxy(const struct node_config *node, const Model__ClusterSpec *cluster, uint32_t port) {
+  if (port == DNS_PORT)
+    return "orca's DNS server";
+
+  struct node_config daemons = *node;
+  Model__ClusterSpec settings = *cluster;
+  daemons.port_http = daemons.port_https = 0;
+  daemons.port_gossip = 0; /* UDP */
+  settings.has_http_port = settings.has_https_port = false;
+  return daemon_port_owner(&daemons, &settings, NULL, port, port, MODEL__PROTOCOL__TCP, &port);
+}
+
+int daemon_ports_check_proxy_change(const struct node_config *node, const Model__ClusterSpec *before, const Model__ClusterSpec *cluster, bool https,
+                                    struct err *err) {
+  uint32_t port = proxy_port(node, cluster, https);
+  if (port == proxy_port(node, before, https))
+    return 0;
+  if (port == proxy_port(node, cluster, !https))
+    return err_set(err, ERR_DENIED, "HTTP and HTTPS cannot share port %u: set `http_port` and `https_port` to different ports", port);
+
+  const char *owner = owner_besides_proxy(node, cluster, port);
+  return owner ? err_set(err, ERR_DENIED, "port %u is reserved for %s: choose another port", port, owner) : 0;
+}
+
 bool daemon_port_is_front(const struct node_config *node, const Model__ClusterSpec *cluster, const Model__PortMap *map) {
-  uint32_t http = cluster ? PB_GET(cluster, http_port, node->port_http) : node->port_http;
-  uint32_t https = cluster ? PB_GET(cluster, https_port, node->port_https) : node->port_https;
+  uint32_t http = proxy_port(node, cluster, false), https = proxy_port(node, cluster, true);
   return map->protocol == MODEL__PROTOCOL__TCP && PB_GET(map, count, 1) == 1 && (map->host_port == http || map->host_port == https);
 }
 

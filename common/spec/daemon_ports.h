@@ -18,5 +18,9 @@ int daemon_ports_check(const struct node_config *node, const Model__ClusterSpec 
 bool daemon_port_is_front(const struct node_config *node, const Model__ClusterSpec *cluster, const Model__PortMap *map);
 /* Its `node_port`, on which the proxies of all nodes listen. -1: ERR_DENIED. */
 int daemon_ports_check_proxied(const struct node_config *node, const Model__ClusterSpec *cluster, const Model__ServiceSpec *spec, struct err *err);
+/* Checks the proxy's effective HTTP or HTTPS port in `cluster` against orca's other TCP ports. A port that is the same in `before` (may be NULL)
+ * passes, so that existing clusters keep deploying. -1: ERR_DENIED. */
+int daemon_ports_check_proxy_change(const struct node_config *node, const Model__ClusterSpec *before, const Model__ClusterSpec *cluster, bool https,
+                                    struct err *err);
 
 #endif

@@ -152,6 +152,18 @@ static void check_proxy_ports(const struct scope *scope, Model__ServiceSpec *con
   }
 }
 
+static void check_proxy_port_changes(const struct scope *scope, struct spec_faults *faults) {
+  const Model__ClusterSpec *before = api_cache_cluster(scope->cache, NULL), *cluster = scope->set->cluster;
+  struct err err;
+  if (!cluster || !scope->node)
+    return;
+
+  if (daemon_ports_check_proxy_change(scope->node, before, cluster, false, &err) < 0)
+    spec_fault_add(faults, "", 0, 0, "proxy.http_port", "%s", err.msg);
+  if (daemon_ports_check_proxy_change(scope->node, before, cluster, true, &err) < 0)
+    spec_fault_add(faults, "", 0, 0, "proxy.https_port", "%s", err.msg);
+}
+
 static const Model__ServiceSpec *find_child(Model__ServiceSpec *const *specs, size_t count, const char *project, const char *parent) {
   for (size_t i = 0; i < count; i++)
     if (spec_inherits(specs[i]) && strcmp(specs[i]->inherit, parent) == 0 && strcmp(specs[i]->project, project) == 0)
@@ -195,6 +207,7 @@ void plan_check_set(struct scope *scope, Model__ServiceSpec *const *staying, siz
   api_roles_check_deploy(cache, set, o->node && o->node->local_dns, faults);
   feature_levels_check_deploy(cache, set, faults);
   check_proxy_ports(scope, list, others, faults);
+  check_proxy_port_changes(scope, faults);
   check_options(cache, set, faults);
   major_versions_check_set(cache, set, faults);
   image_volumes_check_deploy(cache, set, faults);

@@ -148,3 +148,12 @@ UDP_PORT = "5000"
     assert left <= set(hosts)
     done = cluster.deploy("zoo", f'[[service]]\nname = "dns"\nimage = "{orca.APP}"\nnode_ports = ["{port + 1}:53/udp"]\n', check=False)
     assert f"zoo/dns: node_ports: port {port + 1} is already used on every node by `node_ports` of shop/game" in done.stderr, done.stderr
+
+
+def test_a_proxy_port_that_orca_already_uses_is_rejected(cluster):
+    http, api = cluster.ports["http"], cluster.ports["api"]
+    for key, port, message in (("https_port", http, f"HTTP and HTTPS cannot share port {http}: set `http_port` and `https_port` to different ports"),
+                               ("http_port", api, f"port {api} is reserved for orca's API: choose another port")):
+        (cluster.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[proxy]\n{key} = {port}\n')
+        done = cluster.ctl("-C", str(cluster.infra), "deploy", check=False)
+        assert done.returncode == 1 and f"{key}: {message}" in done.stderr, done.stderr

@@ -121,8 +121,33 @@ static void test_ports_of_the_proxy_and_moved_ones(void **state) {
   assert_int_equal(daemon_ports_check_proxied(&moved, NULL, &spec, &err), 0);
 }
 
+static void test_proxy_port_changes(void **state) {
+  (void)state;
+  Model__ClusterSpec cluster = MODEL__CLUSTER_SPEC__INIT;
+  char listen[] = "192.0.2.10:7443", *listens[] = {listen};
+  const uint32_t taken[] = {8080, 7880, 7443, 6881, 6882, 6883, 53};
+  struct err err;
+  cluster.api_listen = listens;
+  cluster.n_api_listen = 1;
+  for (size_t i = 0; i < sizeof taken / sizeof *taken; i++) {
+    PB_SET(&cluster, https_port, taken[i]);
+    assert_int_equal(daemon_ports_check_proxy_change(&node, NULL, &cluster, true, &err), -1);
+    assert_int_equal(daemon_ports_check_proxy_change(&node, NULL, &cluster, false, &err), 0);
+    assert_int_equal(daemon_ports_check_proxy_change(&node, &cluster, &cluster, true, &err), 0); /* already deployed */
+  }
+
+  PB_SET(&cluster, http_port, 6884);  /* gossip uses UDP */
+  PB_SET(&cluster, https_port, 8080); /* HTTP has moved away */
+  assert_int_equal(daemon_ports_check_proxy_change(&node, NULL, &cluster, false, &err), 0);
+  assert_int_equal(daemon_ports_check_proxy_change(&node, NULL, &cluster, true, &err), 0);
+
+  const Model__ClusterSpec before = cluster;
+  cluster.has_http_port = false; /* back to 8080 */
+  assert_int_equal(daemon_ports_check_proxy_change(&node, &before, &cluster, false, &err), -1);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(test_owners), cmocka_unit_test(test_specs), cmocka_unit_test(test_node_port),
-                                     cmocka_unit_test(test_ports_of_the_proxy_and_moved_ones)};
+                                     cmocka_unit_test(test_ports_of_the_proxy_and_moved_ones), cmocka_unit_test(test_proxy_port_changes)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
