@@ -8,6 +8,7 @@
 #include "common/cleanup.h"
 #include "common/spec/engines/data_directory.h"
 #include "common/spec/sandbox_name.h"
+#include "orca-apiserver/state/backups/member_restore.h"
 #include "orca-apiserver/state/dependencies/exited_servers.h"
 #include "orca-apiserver/state/records.h"
 #include "orca-apiserver/state/route_claims.h"
@@ -260,7 +261,7 @@ void database_conflicts_check(const struct api_cache *cache, const struct databa
   AUTO(batch_fini) struct batch batch = {.changes = changes, .count = count};
   struct err err;
   for (size_t i = 0; i < count; i++)
-    if (check_change(cache, &batch, &changes[i], &err) < 0)
+    if (check_change(cache, &batch, &changes[i], &err) < 0 || member_implicit_start_check(cache, changes[i].service, &err) < 0)
       spec_fault_add(faults, "", 0, 0, "services", "%s/%s: %s", changes[i].project, changes[i].name, err.msg);
 }
 

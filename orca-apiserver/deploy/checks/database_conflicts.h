@@ -15,7 +15,7 @@ struct database_change {
   const Model__ServiceSpec *spec; /* likewise */
 };
 
-/* Checks changes that are stored together. Errors name no service of another project. */
+/* Checks changes that are stored together, also against unfinished member restores. Errors name no service of another project. */
 void database_conflicts_check(const struct api_cache *cache, const struct database_change *changes, size_t count, struct spec_faults *faults);
 int database_conflicts_check_service(const struct api_cache *cache, const Model__Service *service, const Model__ServiceSpec *spec, struct err *err);
 

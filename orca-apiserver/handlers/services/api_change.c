@@ -27,6 +27,7 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/backups/member_restore.h"
 #include "orca-apiserver/state/operations/database_work.h"
 #include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/state/rollback_target.h"
@@ -47,7 +48,7 @@ struct change {
   char project[64], name[64];
   uint64_t revision;
   uint32_t now_replicas;
-  char note[1024];                  /* rollback: what happened to secrets and edits; stop, delete: the affected operation */
+  char note[1024];                  /* rollback: what happened to secrets and edits; stop, delete: the affected operation; start: a warning */
   char deploy[DEPLOY_ID_MAX];       /* "": the verb has no record */
   struct seed_findings directories; /* rollback */
 };
@@ -256,6 +257,16 @@ static void note_database_operation(const struct api_cache *cache, struct change
              operation->id);
 }
 
+static int check_start(const struct api_cache *cache, const Model__Service *stopped, struct change *c, struct err *err) {
+  if (member_start_check(cache, stopped, err) < 0)
+    return -1;
+
+  AUTO_FREE char *warning = member_start_warning(cache, stopped);
+  if (warning)
+    snprintf(c->note, sizeof c->note, "warning: %s", warning);
+  return 0;
+}
+
 /* A rollback includes the service's children. */
 static int put_deploy(struct api_write *w, const Model__Service *old, const Model__Service *service, struct storec_txn *txn, struct err *err) {
   struct change *c = w->ctx;
@@ -313,6 +324,8 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   Model__Service *s = (Model__Service *)(void *)pb_clone(&old->base);
   PB_SET(s, updated_ms, api_now_ms(w->api));
   int rc = apply(w, old, s, txn, err);
+  if (rc == 0 && old->stopped && !s->stopped)
+    rc = check_start(&w->api->cache, old, c, err);
   if (rc == 0) {
     const Model__ServiceSpec *spec = api_service_spec(&w->api->cache, c->verb == VERB_REDEPLOY ? old : s); /* its new revision is not stored yet */
     rc = database_conflicts_check_service(&w->api->cache, s, spec, err);

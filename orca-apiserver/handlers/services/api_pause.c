@@ -8,6 +8,7 @@
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/lookup.h"
 #include "orca-apiserver/rest/routes.h"
+#include "orca-apiserver/state/backups/member_restore.h"
 
 struct pause {
   bool resume, dependents;
@@ -38,7 +39,7 @@ static bool is_meant(const struct api_cache *cache, const struct pause *p, const
   return false;
 }
 
-static void change(struct api_write *w, const Model__Service *old, uint64_t mod, const char *subject, struct storec_txn *txn) {
+static int change(struct api_write *w, const Model__Service *old, uint64_t mod, const char *subject, struct storec_txn *txn, struct err *err) {
   struct pause *p = w->ctx;
   char id[160];
   snprintf(id, sizeof id, "%s/%s", old->project, old->name);
@@ -48,9 +49,13 @@ static void change(struct api_write *w, const Model__Service *old, uint64_t mod,
   PB_SET(&s, paused, !p->resume);
   PB_SET(&s, stopped, !p->resume);
   PB_SET(&s, updated_ms, api_now_ms(w->api));
+  if (member_implicit_start_check(&w->api->cache, &s, err) < 0)
+    return err_context(err, "%s", id);
+
   api_put_service(txn, mod, &s);
   api_service_event(w->api, txn, w->request, p->resume ? "service.resumed" : "service.paused", s.project, s.name, "%s%s",
                     p->resume ? "resumed" : "stopped for maintenance", s.paused_with ? ", together with its dependency" : "");
+  return 0;
 }
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
@@ -67,14 +72,15 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
     return err_set(err, ERR_CONFLICT, "%s is already stopped: run `orcactl start` to start it", subject);
   if (p->resume && !named->paused)
     return err_set(err, ERR_CONFLICT, "%s is not paused", subject);
-  change(w, named, mod, subject, txn);
+  if (change(w, named, mod, subject, txn, err) < 0)
+    return -1;
   for (size_t before = 0; before != p->done.count;) { /* until no further service depends on one of them */
     before = p->done.count;
     struct api_records all = api_records(cache, API_SERVICES);
     for (const Model__Service *s; (s = api_next(&all));)
       if (!api_smap_has(&p->done, all.key + strlen(KEY_SERVICES)) && is_meant(cache, p, s, subject) &&
-          api_request_sees(w->request, PB_STR(s->project)))
-        change(w, s, all.mod, subject, txn);
+          api_request_sees(w->request, PB_STR(s->project)) && change(w, s, all.mod, subject, txn, err) < 0)
+        return -1;
   }
   return 0;
 }

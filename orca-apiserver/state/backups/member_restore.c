@@ -1,9 +1,13 @@
 #include "orca-apiserver/state/backups/member_restore.h"
 
+#include <string.h>
+
 #include "common/alloc.h"
 #include "common/cleanup.h"
 #include "common/spec/postgres_version.h"
 #include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/operations/operation.h"
+#include "orca-apiserver/state/volumes/stopped_members.h"
 
 static bool replaces_data(const struct api_cache *cache, const Model__Backup *backup) {
   for (size_t i = 0; !backup->restore->to && i < backup->n_volumes; i++)
@@ -38,16 +42,60 @@ int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord
   if (!volume || !volume->member || !volume_is_reachable(cache, volume))
     return 0;
 
-  struct api_records all = api_records_of_project(cache, API_SERVICES, volume->project);
-  for (const Model__Service *service; (service = api_next(&all));) {
-    const Model__ServiceSpec *spec = api_service_spec(cache, service);
-    if (service->stopped || service->replicas < 2 || !postgres_runs_patroni(spec) || !spec_uses_volume(spec, volume->name))
-      continue;
+  const Model__Service *service = replicated_postgres_of(cache, volume);
+  if (!service || service->stopped)
+    return 0;
 
-    return err_set(
-        err, ERR_CONFLICT,
-        "the other members would overwrite the reverted data: run `orcactl stop %s/%s` first. To undo a restore, revert the volume of every member",
-        service->project, service->name);
+  return err_set(
+      err, ERR_CONFLICT,
+      "the other members would overwrite the reverted data: run `orcactl stop %s/%s` first. To undo a restore, revert the volume of every member",
+      service->project, service->name);
+}
+
+static bool has_pending_restore(const struct api_cache *cache, const Model__Operation *operation, const Model__Service *service) {
+  if (operation->state != OPERATION(RUNNING) || !operation_is(operation, OPERATION_RESTORE_BACKUPS))
+    return false;
+
+  for (size_t i = 0; i < operation->n_steps; i++) {
+    const Model__OperationStep *step = operation->steps[i];
+    const Model__Backup *backup = step->state == OPERATION(RUNNING) ? backup_by_id(cache, step->subject, NULL) : NULL;
+    if (backup && strcmp(backup->project, service->project) == 0 && strcmp(backup->service, service->name) == 0)
+      return true;
   }
+  return false;
+}
+
+int member_start_check(const struct api_cache *cache, const Model__Service *stopped, struct err *err) {
+  const Model__ServiceSpec *spec = api_service_spec(cache, stopped);
+  if (!spec || !spec->identity || stopped->replicas < 2)
+    return 0;
+
+  struct api_records all = api_records(cache, API_OPERATIONS);
+  for (const Model__Operation *operation; (operation = api_next(&all));)
+    if (has_pending_restore(cache, operation, stopped))
+      return err_set(err, ERR_CONFLICT, "the members are still being restored: retry when the restore has finished (see `orcactl operations list`)");
+  return 0;
+}
+
+char *member_start_warning(const struct api_cache *cache, const Model__Service *stopped) {
+  uint32_t member = member_missed_by_restore(cache, stopped);
+  if (!member)
+    return NULL;
+
+  return xasprintf("member %u was not restored with the others, so its data undoes the restore. While the service is stopped, restore all "
+                   "members, and run `orcactl volume reset` for any without a backup",
+                   member);
+}
+
+int member_implicit_start_check(const struct api_cache *cache, const Model__Service *changed, struct err *err) {
+  const Model__Service *old = changed ? api_cache_service(cache, changed->project, changed->name, NULL) : NULL;
+  if (!old || !old->stopped || changed->stopped)
+    return 0;
+  if (member_start_check(cache, old, err) < 0)
+    return -1;
+
+  AUTO_FREE char *warning = member_start_warning(cache, old);
+  if (warning)
+    return err_set(err, ERR_CONFLICT, "%s. To start it anyway, run `orcactl start %s/%s`", warning, old->project, old->name);
   return 0;
 }

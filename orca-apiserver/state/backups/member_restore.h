@@ -10,4 +10,11 @@ int member_restore_check(const struct api_cache *cache, Model__Backup *backup, s
 /* Refuses to revert the reachable volume of a member while its PostgreSQL cluster runs. volume may be NULL. */
 int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord *volume, struct err *err);
 
+/* Refuses to start a service while an operation restores its members. */
+int member_start_check(const struct api_cache *cache, const Model__Service *stopped, struct err *err);
+/* Returns a warning if only some members of a PostgreSQL cluster were restored, or NULL. The caller frees it. */
+char *member_start_warning(const struct api_cache *cache, const Model__Service *stopped);
+/* For a deploy or resume, which starts several services: the warning is an error too. changed: the service after the change; may be NULL. */
+int member_implicit_start_check(const struct api_cache *cache, const Model__Service *changed, struct err *err);
+
 #endif

@@ -9,6 +9,7 @@
 #include "common/text_elide.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/rollback_members.h"
+#include "orca-apiserver/state/volumes/stopped_members.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 
@@ -231,6 +232,18 @@ static void update_placeholder(Model__VolumeRecord *record, uint32_t next) {
     api_set_text(&active->origin, VOLUME_ORIGIN_PLACEHOLDER);
 }
 
+/* A repeated restore replaces some members twice. Their unused copies are backdated, so that `volume revert` gives every member the data that ran
+ * last. */
+static void backdate_unused_restore(const struct api_cache *cache, Model__VolumeRecord *record, const Model__VolumeRecord *before) {
+  const Model__VolumeCopy *unused = volume_current(before);
+  if (!unused || record->operation->work != MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE || !member_has_unused_restore(cache, before))
+    return;
+
+  Model__VolumeCopy *old = PB_BORROW(volume_copy(record, unused->number));
+  if (old && old->role == MODEL__COPY_ROLE__COPY_OLD)
+    PB_SET(old, since_ms, replicated_postgres_of(cache, before)->updated_ms);
+}
+
 static void switch_copies(struct volume_edit *edit, const struct volume_group *group) {
   for (size_t i = 0; i < group->count; i++) {
     Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
@@ -240,6 +253,7 @@ static void switch_copies(struct volume_edit *edit, const struct volume_group *g
     rollback_members_mark_copy(record, next);
     update_placeholder(record, next);
     replace_current(edit, record, next);
+    backdate_unused_restore(edit->cache, record, group->records[i]);
     if (op->saved)
       volume_set_replaced(edit, record, op->saved, op->id, true);
     if (op->undo)

@@ -67,16 +67,11 @@ static void warn(const json_t *b) {
     view_say(stderr, "Warning: %s: %s", json_text(b, "id"), json_text(b, "restore_warning"));
 }
 
-static int restore(struct ctl *ctl, const json_t *b) {
+static int restore_confirmed(struct ctl *ctl, const json_t *b, bool stop) {
   static const char *const options[] = {"to", "volume", "node"};
   struct err err;
-  bool asked;
-  warn(b);
-
-  int rc = confirm(ctl, b, &asked);
-  if (rc != CTL_OK)
-    return rc;
-  json_t *body = json_pack("{s:b}", "stop", asked);
+  int rc = CTL_OK;
+  json_t *body = json_pack("{s:b}", "stop", stop);
   for (size_t i = 0; i < sizeof options / sizeof *options; i++)
     if (ctl_value(ctl, options[i]) && json_object_set_new(body, options[i], json_string(ctl_value(ctl, options[i]))) < 0)
       rc = ctl_usage(ctl, "--%s is not UTF-8", options[i]);
@@ -84,6 +79,14 @@ static int restore(struct ctl *ctl, const json_t *b) {
     rc = request(ctl, json_text(b, "id"), body, &err) < 0 ? ctl_fail(ctl, &err) : backup_follow(ctl, json_text(b, "id"), "restore", "restored");
   json_decref(body);
   return rc;
+}
+
+static int restore(struct ctl *ctl, const json_t *b) {
+  bool asked;
+  warn(b);
+
+  int rc = confirm(ctl, b, &asked);
+  return rc == CTL_OK ? restore_confirmed(ctl, b, asked) : rc;
 }
 
 static int restore_by_id(struct ctl *ctl) {
@@ -123,7 +126,7 @@ static json_t *newest_of(const struct ctl *ctl, const json_t *backups, const jso
   return list;
 }
 
-/* ---- --all ---- */
+/* ---- several backups ---- */
 
 /* The step of a restore that was refused has no result in the backup's record. */
 static void print_restore(void *arg, const json_t *step) {
@@ -164,6 +167,45 @@ static bool restores_services_of(const json_t *operation, const json_t *backups)
   return true;
 }
 
+static int restore_one_by_one(struct ctl *ctl, const json_t *backups, bool is_confirmed) {
+  if (json_array_size(backups) > 1)
+    ctl_set_interrupt_note("a restore in progress continues, but the remaining backups are not restored: run this command again");
+
+  int worst = CTL_OK;
+  json_each(b, backups) {
+    int rc = is_confirmed ? restore_confirmed(ctl, b, true) : restore(ctl, b);
+    worst = rc == CTL_OK ? worst : rc;
+  }
+  return worst;
+}
+
+static int start_restores(struct ctl *ctl, const json_t *backups) {
+  static const char path[] = "/api/v1/backup-restore";
+  AUTO_JSON json_t *ids = allocated(json_array());
+  json_each(b, backups) json_array_append(ids, json_object_get(b, "id"));
+
+  struct err err;
+  AUTO_JSON json_t *body = allocated(json_pack("{s:O}", "backups", ids));
+  AUTO_JSON json_t *started = NULL;
+  int rc = ctl->argc ? api_call(ctl, "POST", path, body, &started, &err) : operation_start(ctl, path, body, &started, &err);
+  if (rc == 0)
+    return follow_restores(ctl, started);
+
+  /* One service can also be restored where no operation can start: on an earlier release, or during another restore in its project. */
+  if (ctl->argc && (err.code == ERR_CONFLICT || err.code == ERR_NOT_FOUND))
+    return restore_one_by_one(ctl, backups, true);
+  return ctl_fail(ctl, &err);
+}
+
+/* The operation restores only whole volume backups, in place. */
+static bool fits_operation(const struct ctl *ctl, const json_t *backups) {
+  json_each(b, backups) {
+    if (json_flag(b, "by_command"))
+      return false;
+  }
+  return json_array_size(backups) > 1 && !ctl_value(ctl, "volume") && !ctl_value(ctl, "node");
+}
+
 static int restore_all(struct ctl *ctl, const json_t *backups) {
   struct err err;
   AUTO_JSON json_t *operations = NULL;
@@ -178,25 +220,20 @@ static int restore_all(struct ctl *ctl, const json_t *backups) {
   }
 
   int declined = CTL_OK;
-  AUTO_JSON json_t *ids = allocated(json_array());
+  AUTO_JSON json_t *confirmed = allocated(json_array());
   json_each(b, backups) {
     bool asked;
     warn(b);
     int code = confirm(ctl, b, &asked);
     if (code == CTL_OK)
-      json_array_append(ids, json_object_get(b, "id"));
+      json_array_append(confirmed, b);
     else
       declined = code;
   }
-  if (!json_array_size(ids))
+  if (!json_array_size(confirmed))
     return declined;
 
-  AUTO_JSON json_t *body = allocated(json_pack("{s:O}", "backups", ids));
-  AUTO_JSON json_t *started = NULL;
-  if (operation_start(ctl, "/api/v1/backup-restore", body, &started, &err) < 0)
-    return ctl_fail(ctl, &err);
-
-  int code = follow_restores(ctl, started);
+  int code = start_restores(ctl, confirmed);
   return code == CTL_OK ? declined : code;
 }
 
@@ -221,13 +258,10 @@ static int restore_newest(struct ctl *ctl, const json_t *only) {
     worst = ctl_usage(ctl, "each member is backed up separately: specify a backup ID");
   else if (json_array_size(newest) > 1 && ctl_value(ctl, "to"))
     worst = ctl_usage(ctl, "each node is backed up separately: specify a backup ID with --to");
-  else if (listed && !ctl->argc)
+  else if (listed && (!ctl->argc || fits_operation(ctl, newest)))
     worst = restore_all(ctl, newest);
-  else
-    json_each(b, newest) {
-      int rc = restore(ctl, b);
-      worst = rc == CTL_OK ? worst : rc;
-    }
+  else if (listed)
+    worst = restore_one_by_one(ctl, newest, false);
   json_decref(newest);
   json_decref(reply);
   buf_free(&path);

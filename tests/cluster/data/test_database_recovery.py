@@ -176,6 +176,21 @@ def test_restored_members_are_reverted_only_together(databases):
     databases.sql("create table orders as select 9 as id", "plain")
 
 
+def test_a_partial_restore_is_reported_and_its_repetition_can_be_undone(databases):
+    first = next(one["id"] for one in backups(databases, "plain") if one["member"] == 1 and one["newest"])
+    databases.ctl("pause shop/plain 2>&1")
+    databases.ctl(f"backup restore {first} --yes 2>&1")
+    assert "member 2 was not restored" in databases.ctl("resume shop/plain 2>&1; test $? = 1")
+
+    databases.ctl("backup restore shop/plain --yes 2>&1")
+    assert "warning" not in databases.ctl("start shop/plain 2>&1")
+    databases.wait_until_well("plain")
+    assert databases.sql("select id from orders", "plain") == "7"
+
+    revert_all(databases)
+    assert databases.sql("select id from orders", "plain") == "9"
+
+
 def drop_and_restore(databases):
     databases.sql("drop table orders", "plain")
     databases.ctl("stop shop/plain 2>&1")
@@ -186,7 +201,7 @@ def test_an_emptied_member_copies_the_restored_data(databases):
     assert "orcactl volume reset" in drop_and_restore(databases)
     databases.ctl("volume reset shop/plain-data-17@1 --yes 2>&1")
 
-    databases.ctl("start shop/plain 2>&1")
+    assert "warning" not in databases.ctl("start shop/plain 2>&1")
     databases.wait_until_well("plain")
     assert databases.sql("select id from orders", "plain") == "7"
 
@@ -194,6 +209,7 @@ def test_an_emptied_member_copies_the_restored_data(databases):
 def test_two_restored_members_start_without_the_third_which_keeps_its_data(databases):
     drop_and_restore(databases)
     databases.ctl("volume revert shop/plain-data-17@3 --yes 2>&1")
+    assert "member 3 was not restored" in databases.ctl("deploy shop/plain 2>&1; test $? != 0")
 
     cut_power(databases.nodes["n3"])
     databases.away.add("n3")

@@ -2,6 +2,8 @@
 import json
 import os
 import re
+import signal
+import subprocess
 
 import backups
 import orca
@@ -190,3 +192,29 @@ def test_a_restore_reaches_its_member(db, tmp_path):
     assert "the other members keep running" in db.c.ctl("backup", "restore", made[2]["id"], "-y").stderr
     assert db.ready(1, 2)[1]["id"] == first[1]["id"]
     assert [db.sh(n, "cat /data/name; ls /data/loaded 2>/dev/null || true") for n in (1, 2)] == ["later", "db-2\n/data/loaded"]
+
+
+def test_an_interrupted_command_still_restores_all_members(db, tmp_path):
+    (db.c.infra / "cluster.toml").write_text(backups.settings(backups.local(tmp_path)))
+    text = members(IMAGE, 3, more='[service.backup]\nrestore_hook = "sleep 3"')
+    # These nodes share one Docker, so one of them could delete the project's unused network while another starts a hook.
+    text += f'[[service]]\nname = "web"\nimage = "{orca.APP}"\ndeploy = {{ min_ready = "0s" }}\n'
+    db.c.deploy(db.project, text)
+    db.ready(1, 2, 3)
+    db.c.ctl("backup", "create", db.name)
+    for n in (1, 2, 3):
+        db.sh(n, "echo later >/data/name")
+    db.c.ctl("stop", db.name)
+
+    command = ["timeout", "120", db.c.programs / "orcactl", "backup", "restore", db.name, "-y"]
+    with subprocess.Popen(command, env=db.c.env, stdout=subprocess.PIPE, text=True) as restore:
+        assert "restored on" in restore.stdout.readline()
+        restore.send_signal(signal.SIGINT)
+
+    assert "still being restored" in db.c.ctl("start", db.name, check=False).stderr
+    assert "still being restored" in db.deploy(text, check=False).stderr
+
+    wait_for(lambda: db.c.ctl("start", db.name, check=False).returncode == 0, 120, every=0.5, message="the restore has finished")
+    db.ready(1, 2, 3)
+    assert [db.sh(n, "cat /data/name") for n in (1, 2, 3)] == ["db-1", "db-2", "db-3"]
+    db.c.ctl("rm", "--purge", "-y", f"{db.project}/web")
