@@ -12,6 +12,8 @@ from orca import BIN, ROOT, busybox_image, docker, wait_for
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
 
+NO_LIBRARY = 'library "%s" in %s_preload_libraries was not found: correct the name, or install it in the image'
+
 
 @pytest.fixture(scope="module")
 def image():
@@ -88,12 +90,107 @@ def test_an_invalid_parameter_fails_the_deploy(cluster, image):
                                          ("wal_keep_size = 8192kB", "set wal_keep_size to at least 16MB"),
                                          ("log_min_messages = panic\nwork_mem = ERROR", 'invalid value for parameter "work_mem": "ERROR"'),
                                          ("recovery_min_apply_delay = 1h", "remove recovery_min_apply_delay, which Patroni manages"),
+                                         ("shared_preload_libraries = auto_explain, pg_stat_statments", NO_LIBRARY % ("pg_stat_statments", "shared")),
+                                         ('Session_Preload_Libraries = "auto_explain,plpgsql"', NO_LIBRARY % ("auto_explain,plpgsql", "session")),
+                                         ("local_preload_libraries = auto_explain", NO_LIBRARY % ("auto_explain", "local")),
+                                         ("shared_preload_libraries = auto_explain,", "set shared_preload_libraries to a comma-separated list of libraries"),
                                          ("wal_level = minimal", "set wal_level to replica or logical")])
 def test_a_member_does_not_start_with_a_parameter_that_patroni_would_ignore(image, line, cause):
     variables = ["ORCA_MEMBER_NAME=db-1", "POSTGRES_MEMBERS=1", f"POSTGRES_PARAMETERS={line}"]
     member = subprocess.run(["docker", "run", "--rm", "--network", "none", *(f"--env={one}" for one in variables), image],
                             capture_output=True, text=True, timeout=120, check=False)
     assert (member.returncode, member.stderr) == (1, f"orca-postgres: POSTGRES_PARAMETERS is invalid: {cause}\n")
+
+
+def test_every_form_of_a_library_name_is_accepted(cluster, image):
+    libraries = 'pg_stat_statements , "auto_explain",$libdir/hstore, citext.so, /usr/lib/postgresql/17/lib/ltree'
+    lines = f"shared_preload_libraries = '{libraries}'\nsession_preload_libraries = ''\ndynamic_library_path = /opt:$libdir"
+    cluster.deploy("shop", create(cluster, image).replace("shared_buffers = 256MB", lines), timeout=300)
+    assert sql(cluster, "show shared_preload_libraries") == libraries
+
+
+def test_a_deploy_lowers_the_limits_of_one_member(cluster, image, archive):
+    def eventually(statement):
+        return wait_for(lambda: inside(c, "sh", "-c", 'psql -XqAtc "$0" || true', statement), 60, every=1)
+
+    def deploy(*values, extra=""):
+        """Returns the values in effect."""
+        lines = "".join(f"{name} = {value}\n" for name, value in zip(names, values))
+        c.deploy("shop", service.replace("shared_buffers = 256MB", lines + extra), timeout=300)
+        return eventually("".join(f"show {name};" for name in names)).split()
+
+    c = cluster
+    names = ["Max_Connections", "max_locks_per_transaction", "max_wal_senders", "max_worker_processes", "max_prepared_transactions"]
+    (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[backup]\nenabled = false\n[policy]\nallow_host_paths = ["{archive}"]\n')
+    service = create(c, image, "--archive", str(archive))
+    high = deploy(150, 128, 12, 10, 5)
+
+    sql(c, "begin; create table orders (); prepare transaction 'open'")
+    assert deploy(60) == high
+    assert "more transactions are prepared" in c.ctl("logs", "shop/db").stdout
+    sql(c, "commit prepared 'open'")
+
+    assert deploy(50, 32, 5, 4) == ["50", "32", "5", "4", "0"]
+    c.ctl("backup", "create", "shop/db", timeout=300)
+    assert "verify_command succeeded" in c.ctl("backup", "verify", "shop.db.1", timeout=300).stdout
+
+    c.ctl("rollback", "shop/db", "--with-data", "--yes", timeout=300)
+    assert eventually("select count(*), current_setting('max_connections') from orders") == "0|60"
+
+    assert deploy(30, extra="superuser_reserved_connections = 40")[0] == "60"  # PostgreSQL does not start with these
+    eventually("insert into orders default values returning 1")
+
+
+def test_a_deploy_and_a_restart_lower_the_limits_of_three_members(image):
+    def query(name, statement):
+        return docker("exec", name, "psql", "-XqAtc", statement, check=False)
+
+    def is_primary(name):
+        return query(name, "select pg_is_in_recovery()") == "f"
+
+    def start(name, lines):
+        variables = ["POSTGRES_MEMBERS=3", "POSTGRES_PASSWORD=password", "POSTGRES_MEMBER_KEY=key", f"POSTGRES_PARAMETERS={lines}"]
+        docker("run", "-d", "--init", "--name", name, "--network", network, "--network-alias", f"db-{name[-1]}", "-v", f"{name}:/var/lib/postgresql",
+               f"--env=ORCA_MEMBER_NAME=db-{name[-1]}", *(f"--env={one}" for one in variables), image)
+
+    def are_ready():
+        return all(one["ready"] for one in json.loads(docker("exec", names[0], "orca-postgres", "status", check=False))["members"])
+
+    def roll_out(lines):
+        """In orca's order: the primary is last."""
+        for name in sorted(names, key=is_primary):
+            docker("stop", "-t", "60", name)
+            docker("rm", name)
+            start(name, lines)
+            wait_for(are_ready, 150, every=2)
+
+    def assert_replicates(table):
+        query(next(filter(is_primary, names)), f"create table {table} as select 7")
+        wait_for(lambda: all(query(name, f"table {table}") == "7" for name in names), 60, every=1, message="all members replay WAL")
+
+    network = f"orca-test-limits-{os.getpid()}"
+    names = [f"{network}-{number}" for number in (1, 2, 3)]
+    docker("network", "create", network)
+    try:
+        for name in names:
+            start(name, "max_connections = 150")
+        wait_for(are_ready, 300, every=3)
+
+        for step in ("deployed", "restarted"):  # the raised limit pauses WAL replay when the primary restarts
+            roll_out("max_connections = 50\nmax_locks_per_transaction = 128")
+            assert_replicates(step)
+        assert [query(name, "show max_connections; show max_locks_per_transaction; table deployed").split() for name in names] == [["50", "128", "7"]] * 3
+
+        roll_out("max_connections = 40\nmax_locks_per_transaction = 128")
+        docker("exec", next(filter(is_primary, names)), "orca-postgres", "switchover")  # to a replica that still has the higher limit
+        wait_for(lambda: are_ready() and [query(name, "show max_connections") for name in filter(is_primary, names)] == ["40"], 150, every=2)
+        assert_replicates("switched")
+    finally:
+        for name in names:
+            subprocess.run(["docker", "logs", "--tail", "200", name], check=False, timeout=30)
+        docker("rm", "-f", *names, check=False)
+        docker("volume", "rm", *names, check=False)
+        docker("network", "rm", network)
 
 
 @pytest.mark.parametrize("has_check", [True, False])

@@ -11,7 +11,7 @@ import time
 import traceback
 from typing import Any, Callable, Optional
 
-from . import archive, catch_up, disk, etcd, guards, parameters, patroni, recovery, rollback, timelines
+from . import archive, catch_up, disk, etcd, guards, limits, parameters, patroni, recovery, rollback, timelines
 from .settings import DATA, MEMBER_PORT, RUN, SOCKETS, VOLUME, Failure, Settings, variable
 from .tools import request, say, write
 
@@ -78,6 +78,9 @@ class Member:
         self.etcd_healthy = False
         self.patroni_startup_deadline = 0.0
         self.settings_applied = False
+        self.started_with_high_limits = False  # cleared after the first promotion
+        self.tried_lowering = False
+        self.lowering_deadline = 0.0
         self.marker = ""
         self.wal_position: list[int] = []
         self.backup_origin = backup_origin()
@@ -233,12 +236,17 @@ class Member:
         (DATA / "patroni.dynamic.json").unlink(missing_ok=True)  # it may be of a database with one member, which waited for no replica
         ACCEPTED.unlink(missing_ok=True)
         write(DATA_TOKEN, self.etcd.state.token)
+        self.started_with_high_limits = bool(limits.too_high(self.settings))
         self.note("database", "")
         self.patroni_startup_deadline = time.monotonic() + PATRONI_STARTUP_TIMEOUT
         self.patroni_process = patroni.start(self.settings, archive.parameters(), catch_up.RESTORE_COMMAND if archive.is_wanted() else "")
+        self.lowering_deadline = self.patroni_startup_deadline
         while self.patroni_process.poll() is None:
             self.record_readiness()
-            if not patroni.is_primary():
+            status, state = patroni.call("/primary")
+            if isinstance(state, dict) and state.get("role") != "primary":
+                self.tend_replica(state)
+            if status != 200:
                 self.settings_applied = False
             elif not self.settings_applied:
                 self.apply_settings()
@@ -261,7 +269,31 @@ class Member:
 
     def apply_settings(self) -> None:
         try:
-            self.settings_applied = patroni.apply_settings(self.settings)
+            if patroni.apply_settings(self.settings):
+                self.lower_limits()  # before a base backup starts
+                self.settings_applied, self.started_with_high_limits = True, False
+        except (Failure, OSError) as error:
+            self.note("settings", str(error))
+
+    def lower_limits(self) -> None:
+        names = ", ".join(limits.too_high(self.settings))
+        if not names or self.tried_lowering or self.ending:
+            return
+
+        self.tried_lowering = True  # a failed restart ends in another promotion
+        say(f"restarting PostgreSQL to lower {names}")
+        try:
+            limits.lower(self.settings, self.lowering_deadline)
+        except Failure as error:
+            say(f"cannot lower {names}: {error}. Fix the cause, then run `orcactl restart`")
+
+    def tend_replica(self, state: dict[str, Any]) -> None:
+        self.lowering_deadline = time.monotonic() + limits.RESTART_WINDOW
+        if self.ending or not state.get("xlog", {}).get("paused"):
+            return
+
+        try:
+            limits.follow_primary()
         except Failure as error:
             self.note("settings", str(error))
 
@@ -323,7 +355,11 @@ class Member:
             return "the member is stopping"
         if not self.etcd_healthy:
             return self.waits.get("etcd") or "etcd has no quorum"
-        return self.waits["database"] or patroni.why_not_ready()
+        if problem := self.waits["database"] or patroni.why_not_ready():
+            return problem
+
+        may_restart = self.started_with_high_limits and (self.tried_lowering or time.monotonic() < self.lowering_deadline)
+        return "PostgreSQL is restarting to apply lower limits" if may_restart and patroni.is_primary() else ""
 
     def why_not_archived(self) -> str:
         problem, since = self.archive_verdict
