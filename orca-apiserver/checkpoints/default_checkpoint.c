@@ -35,6 +35,13 @@ static const char *stopped_owner(const struct api_cache *cache, const Model__Che
   return NULL;
 }
 
+/* Returns whether the client was deployed at `latest`, but not at `first`. A rollback to `first` would discard writes from before its own deploy. */
+static bool was_deployed_only_later(const struct api_cache *cache, const Model__Checkpoint *first, const Model__Checkpoint *latest,
+                                    const char *client) {
+  const Model__CheckpointMember *before = checkpoint_member(cache, first, client), *after = checkpoint_member(cache, latest, client);
+  return before && !before->owner && !before->target && after && after->target;
+}
+
 char *checkpoint_default_problem(const struct api_cache *cache, const Model__Checkpoint *latest, const char *client) {
   const Model__Checkpoint *first = checkpoint_get(cache, latest->project, latest->follows);
   if (!first)
@@ -43,6 +50,8 @@ char *checkpoint_default_problem(const struct api_cache *cache, const Model__Che
   const char *stopped = stopped_owner(cache, first, latest, client);
   if (stopped)
     return xasprintf("%s stayed stopped with a new revision during later deploys", stopped);
+  if (was_deployed_only_later(cache, first, latest, client))
+    return xstrdup("an earlier deploy of another service did not complete");
 
   /* `first` has the content that the user has discarded, and the other volumes of `latest` may be partly migrated. */
   struct replaced_volumes replaced;

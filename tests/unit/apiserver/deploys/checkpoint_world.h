@@ -108,15 +108,18 @@ static inline void take_checkpoints(struct world *w) {
   run_rounds(w);
 }
 
-static inline void roll_out(struct world *w, const char *spec, Model__RolloutState result) {
-  deploy(w, "", spec);
-  take_checkpoints(w);
-
+static inline void resolve_image(struct world *w, const char *name) {
   char key[KEY_MAX];
   Model__RevisionStatus status = MODEL__REVISION_STATUS__INIT;
   status.image = TEXT("x@sha256:0");
-  key_numbered(key, KEY_REVISION_STATUS, "shop", "web", service(w, "web")->revision);
+  key_numbered(key, KEY_REVISION_STATUS, "shop", name, service(w, name)->revision);
   put(w, key, &status.base);
+}
+
+static inline void roll_out(struct world *w, const char *spec, Model__RolloutState result) {
+  deploy(w, "", spec);
+  take_checkpoints(w);
+  resolve_image(w, "web");
   end_rollout(w, "web", result);
 }
 

@@ -406,6 +406,22 @@ static void a_stopped_service_does_not_set_the_default_for_later_deploys_of_othe
   assert_ptr_equal(rollback_choose_checkpoint(cache, service(w, "worker"), latest->id, &err), latest);
 }
 
+#define CHECKPOINTED_DATABASE(setting)                                                                                                               \
+  "{'project':'shop','name':'db','image':'postgres:16','deploy':{'checkpoint':true},'volumes':['data:/var/lib/postgresql/data'],"                    \
+  "'env':{'POSTGRES_PASSWORD':'${secrets.DB}','SETTING':'" setting "'}}"
+
+static void a_failed_database_deploy_does_not_set_the_default_for_its_client(void **state) {
+  struct world *w = *state;
+  deploy(w, "", CHECKPOINTED_DATABASE("typo"));
+  take_checkpoints(w);
+  resolve_image(w, "db");
+  end_rollout(w, "db", ROLLED_BACK);
+
+  roll_out(w, APP("2") "," CHECKPOINTED_DATABASE("fixed"), COMPLETE);
+  end_rollout(w, "db", COMPLETE);
+  expect_refusal(w, "no default checkpoint, because an earlier deploy of another service did not complete");
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       SHOP_TEST(the_whole_deploy_waits_and_separate_data_stays_separate),
@@ -419,6 +435,7 @@ int main(void) {
       SHOP_TEST(a_scheduled_job_reports_the_revision_that_a_failed_checkpoint_keeps),
       SHOP_TEST(a_failed_copy_cancels_the_restart_for_a_new_password),
       SHOP_TEST(a_worker_that_is_ready_before_the_build_gets_the_checkpoint),
+      SHOP_TEST(a_failed_database_deploy_does_not_set_the_default_for_its_client),
       SHOP_TEST(failed_attempts_and_plain_rollbacks_keep_the_first_checkpoint),
       SHOP_TEST(retention_is_bounded_and_ends_with_the_service),
       SHOP_TEST(a_renamed_service_takes_a_checkpoint_and_keeps_the_earlier_ones),
