@@ -257,7 +257,10 @@ static void note_database_operation(const struct api_cache *cache, struct change
              operation->id);
 }
 
-static int check_start(const struct api_cache *cache, const Model__Service *stopped, struct change *c, struct err *err) {
+static int check_start(const struct api_cache *cache, const Model__Service *stopped, const Model__Service *started, struct change *c,
+                       struct err *err) {
+  if (c->verb != VERB_START)
+    return member_implicit_start_check(cache, started, err);
   if (member_start_check(cache, stopped, err) < 0)
     return -1;
 
@@ -325,7 +328,7 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   PB_SET(s, updated_ms, api_now_ms(w->api));
   int rc = apply(w, old, s, txn, err);
   if (rc == 0 && old->stopped && !s->stopped)
-    rc = check_start(&w->api->cache, old, c, err);
+    rc = check_start(&w->api->cache, old, s, c, err);
   if (rc == 0) {
     const Model__ServiceSpec *spec = api_service_spec(&w->api->cache, c->verb == VERB_REDEPLOY ? old : s); /* its new revision is not stored yet */
     rc = database_conflicts_check_service(&w->api->cache, s, spec, err);

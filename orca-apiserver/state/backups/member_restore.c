@@ -9,6 +9,10 @@
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/stopped_members.h"
 
+static bool has_several_members(const Model__Service *service, const Model__ServiceSpec *spec) {
+  return spec && spec->identity && service->replicas >= 2;
+}
+
 static bool replaces_data(const struct api_cache *cache, const Model__Backup *backup) {
   for (size_t i = 0; !backup->restore->to && i < backup->n_volumes; i++)
     if (volume_is_reachable(cache, volume_get(cache, backup->project, backup->volumes[i], backup_restore_slot(cache, backup), NULL)))
@@ -19,7 +23,7 @@ static bool replaces_data(const struct api_cache *cache, const Model__Backup *ba
 int member_restore_check(const struct api_cache *cache, Model__Backup *backup, struct err *err) {
   const Model__Service *service = api_cache_service(cache, backup->project, backup->service, NULL);
   const Model__ServiceSpec *spec = api_service_spec(cache, service);
-  if (!spec || !spec->identity || service->replicas < 2 || !replaces_data(cache, backup))
+  if (!has_several_members(service, spec) || !replaces_data(cache, backup))
     return 0;
 
   if (service->stopped) {
@@ -66,8 +70,7 @@ static bool has_pending_restore(const struct api_cache *cache, const Model__Oper
 }
 
 int member_start_check(const struct api_cache *cache, const Model__Service *stopped, struct err *err) {
-  const Model__ServiceSpec *spec = api_service_spec(cache, stopped);
-  if (!spec || !spec->identity || stopped->replicas < 2)
+  if (!has_several_members(stopped, api_service_spec(cache, stopped)))
     return 0;
 
   struct api_records all = api_records(cache, API_OPERATIONS);
@@ -82,8 +85,8 @@ char *member_start_warning(const struct api_cache *cache, const Model__Service *
   if (!member)
     return NULL;
 
-  return xasprintf("member %u was not restored with the others, so its data undoes the restore. While the service is stopped, restore all "
-                   "members, and run `orcactl volume reset` for any without a backup",
+  return xasprintf("member %u was not restored with the others, so its data undoes the restore: run `orcactl stop` and `orcactl backup restore` "
+                   "for the service, and `orcactl volume reset` for any member without a backup",
                    member);
 }
 
@@ -96,6 +99,6 @@ int member_implicit_start_check(const struct api_cache *cache, const Model__Serv
 
   AUTO_FREE char *warning = member_start_warning(cache, old);
   if (warning)
-    return err_set(err, ERR_CONFLICT, "%s. To start it anyway, run `orcactl start %s/%s`", warning, old->project, old->name);
+    return err_set(err, ERR_CONFLICT, "%s. To start the service anyway, run `orcactl start %s/%s`", warning, old->project, old->name);
   return 0;
 }

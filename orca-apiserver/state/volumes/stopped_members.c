@@ -20,16 +20,25 @@ const Model__Service *replicated_postgres_of(const struct api_cache *cache, cons
   return found;
 }
 
-/* A stop sets `updated_ms`. */
-static bool was_restored_since_stop(const Model__Service *service, const Model__VolumeRecord *volume) {
-  const Model__VolumeOperation *last = volume->last_operation;
-  bool was_restored = last && last->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE && !*PB_STR(last->error);
-  return was_restored && service->stopped && volume->replaced_ms > service->updated_ms;
+/* Every start takes new instance numbers, so the next number identifies a stop. Returns 0 unless the service is stopped. */
+static uint64_t stop_mark(const struct api_cache *cache, const Model__Service *service) {
+  const Model__Rollout *rollout = service && service->stopped ? api_cache_rollout(cache, service->project, service->name) : NULL;
+  return rollout ? rollout->next_number : 0;
 }
 
-bool member_has_unused_restore(const struct api_cache *cache, const Model__VolumeRecord *volume) {
-  const Model__Service *service = replicated_postgres_of(cache, volume);
-  return service && was_restored_since_stop(service, volume);
+static bool was_replaced_at(const Model__VolumeRecord *volume, uint64_t mark) {
+  return mark && volume->replaced_before_instance == mark;
+}
+
+void stopped_member_record_switch(const struct api_cache *cache, Model__VolumeRecord *volume, bool is_restore_or_reset) {
+  if (!volume->member)
+    return;
+
+  uint64_t mark = stop_mark(cache, replicated_postgres_of(cache, volume));
+  Model__VolumeCopy *replaced = PB_BORROW(volume_current(volume));
+  if (replaced)
+    PB_SET(replaced, never_ran, is_restore_or_reset && was_replaced_at(volume, mark));
+  PB_SET(volume, replaced_before_instance, is_restore_or_reset ? mark : 0);
 }
 
 static uint32_t find_missed_member(const struct api_cache *cache, const Model__Service *service, const char *name) {
@@ -41,9 +50,9 @@ static uint32_t find_missed_member(const struct api_cache *cache, const Model__S
     if (!volume || !volume_is_reachable(cache, volume))
       continue;
 
-    if (was_restored_since_stop(service, volume))
-      any_restored = true;
-    else if (!missed && volume->reset_ms <= service->updated_ms)
+    if (was_replaced_at(volume, stop_mark(cache, service)))
+      any_restored |= !volume->reset_ms;
+    else if (!missed)
       missed = member;
   }
   return any_restored ? missed : 0;

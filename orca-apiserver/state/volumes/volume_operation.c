@@ -151,11 +151,12 @@ static bool is_reset(const Model__VolumeRecord *record) {
 }
 
 /* Updates `reset_ms` and `replaced_ms` before the switch. A move or failover keeps the content. */
-static void record_replacement(Model__VolumeRecord *record, int64_t now_ms) {
+static void record_replacement(const struct api_cache *cache, Model__VolumeRecord *record, int64_t now_ms) {
   const Model__VolumeOperation *op = record->operation;
   if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE || is_failover(record))
     return;
 
+  stopped_member_record_switch(cache, record, op->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE || is_reset(record));
   if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_ROLLBACK) {
     const Model__VolumeCopy *snapshot = volume_copy(record, op->source);
     if (!snapshot || snapshot->moment_ms < record->reset_ms)
@@ -232,28 +233,15 @@ static void update_placeholder(Model__VolumeRecord *record, uint32_t next) {
     api_set_text(&active->origin, VOLUME_ORIGIN_PLACEHOLDER);
 }
 
-/* A repeated restore replaces some members twice. Their unused copies are backdated, so that `volume revert` gives every member the data that ran
- * last. */
-static void backdate_unused_restore(const struct api_cache *cache, Model__VolumeRecord *record, const Model__VolumeRecord *before) {
-  const Model__VolumeCopy *unused = volume_current(before);
-  if (!unused || record->operation->work != MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE || !member_has_unused_restore(cache, before))
-    return;
-
-  Model__VolumeCopy *old = PB_BORROW(volume_copy(record, unused->number));
-  if (old && old->role == MODEL__COPY_ROLE__COPY_OLD)
-    PB_SET(old, since_ms, replicated_postgres_of(cache, before)->updated_ms);
-}
-
 static void switch_copies(struct volume_edit *edit, const struct volume_group *group) {
   for (size_t i = 0; i < group->count; i++) {
     Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
     const Model__VolumeOperation *op = record->operation;
     uint32_t next = op->into ? op->into : op->copy;
-    record_replacement(record, edit->now_ms);
+    record_replacement(edit->cache, record, edit->now_ms);
     rollback_members_mark_copy(record, next);
     update_placeholder(record, next);
     replace_current(edit, record, next);
-    backdate_unused_restore(edit->cache, record, group->records[i]);
     if (op->saved)
       volume_set_replaced(edit, record, op->saved, op->id, true);
     if (op->undo)

@@ -373,13 +373,20 @@ int volume_begin_member_reset(struct volume_edit *edit, const Model__ServiceSpec
   return 0;
 }
 
+/* A repeated restore replaces some members twice, but its undo must give every member the data that ran last. */
+static bool has_newer_data(const Model__VolumeCopy *copy, const Model__VolumeCopy *other) {
+  if (copy->never_ran != other->never_ran)
+    return other->never_ran;
+  return copy->since_ms >= other->since_ms;
+}
+
 /* replaced_by NULL: whatever replaced it. */
 static const Model__VolumeCopy *newest_old_copy(const Model__VolumeRecord *record, const char *replaced_by) {
   const Model__VolumeCopy *newest = NULL;
   for (size_t i = 0; record && i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     if (copy->role == MODEL__COPY_ROLE__COPY_OLD && (!replaced_by || strcmp(PB_STR(copy->replaced_by), replaced_by) == 0) &&
-        (!newest || copy->since_ms >= newest->since_ms))
+        (!newest || has_newer_data(copy, newest)))
       newest = copy;
   }
   return newest;
@@ -578,6 +585,7 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
     moved->moment_ms = copy->moment_ms;
     moved->has_expires_ms = copy->has_expires_ms;
     moved->expires_ms = copy->expires_ms;
+    PB_SET(moved, never_ran, copy->never_ran);
     PB_SET(moved, content_only, copy->content_only);
     if (copy->snapshot && strcmp(project, record->project) == 0)
       moved->snapshot = api_copy_or_new(copy->snapshot, &model__snapshot_part__descriptor);

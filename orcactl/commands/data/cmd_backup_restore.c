@@ -146,8 +146,14 @@ static void print_restore(void *arg, const json_t *step) {
     view_say(stderr, "%s: %s", id, json_text(step, "detail"));
 }
 
+static void print_progress(void *arg, const json_t *step) {
+  const struct ctl *ctl = arg;
+  if (ctl->output != CTL_JSON)
+    view_say(stderr, "%s: %s", json_text(step, "subject"), json_text(step, "detail"));
+}
+
 static int follow_restores(struct ctl *ctl, const json_t *started) {
-  const struct operation_watch watch = {.step_ended = print_restore, .arg = ctl};
+  const struct operation_watch watch = {.step_changed = print_progress, .step_ended = print_restore, .arg = ctl};
   AUTO_JSON json_t *operation = NULL;
   struct err err;
   if (operation_wait(ctl, json_text(started, "id"), &watch, &operation, &err) < 0)
@@ -192,9 +198,11 @@ static int start_restores(struct ctl *ctl, const json_t *backups) {
     return follow_restores(ctl, started);
 
   /* One service can also be restored where no operation can start: on an earlier release, or during another restore in its project. */
-  if (ctl->argc && (err.code == ERR_CONFLICT || err.code == ERR_NOT_FOUND))
-    return restore_one_by_one(ctl, backups, true);
-  return ctl_fail(ctl, &err);
+  if (!ctl->argc || (err.code != ERR_CONFLICT && err.code != ERR_NOT_FOUND))
+    return ctl_fail(ctl, &err);
+
+  view_say(stderr, "note: restoring the backups one by one: keep this command running");
+  return restore_one_by_one(ctl, backups, true);
 }
 
 /* The operation restores only whole volume backups, in place. */
@@ -206,10 +214,10 @@ static bool fits_operation(const struct ctl *ctl, const json_t *backups) {
   return json_array_size(backups) > 1 && !ctl_value(ctl, "volume") && !ctl_value(ctl, "node");
 }
 
-static int restore_all(struct ctl *ctl, const json_t *backups) {
+static int restore_together(struct ctl *ctl, const json_t *backups) {
   struct err err;
   AUTO_JSON json_t *operations = NULL;
-  if (operations_of_kind(ctl, "restore-backups", &operations, &err) < 0)
+  if (!ctl->argc && operations_of_kind(ctl, "restore-backups", &operations, &err) < 0)
     return ctl_fail(ctl, &err);
 
   json_each(operation, operations) {
@@ -259,7 +267,7 @@ static int restore_newest(struct ctl *ctl, const json_t *only) {
   else if (json_array_size(newest) > 1 && ctl_value(ctl, "to"))
     worst = ctl_usage(ctl, "each node is backed up separately: specify a backup ID with --to");
   else if (listed && (!ctl->argc || fits_operation(ctl, newest)))
-    worst = restore_all(ctl, newest);
+    worst = restore_together(ctl, newest);
   else if (listed)
     worst = restore_one_by_one(ctl, newest, false);
   json_decref(newest);

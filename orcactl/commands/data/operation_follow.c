@@ -96,6 +96,8 @@ static void report_changes(const struct operation_watch *watch, const json_t *op
 
     if (watch->progress && is_news)
       view_say(watch->progress, "%s: %s", name, detail);
+    if (watch->step_changed && is_news && operation_has_state(step, "running"))
+      watch->step_changed(watch->arg, step);
     if (watch->step_ended && !operation_has_state(step, "running") && !operation_has_state(before, json_text(step, "state")))
       watch->step_ended(watch->arg, step);
     json_object_set(shown, name, step);

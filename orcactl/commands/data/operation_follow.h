@@ -15,8 +15,9 @@ int operation_find_running(struct ctl *ctl, const char *kind, const char *subjec
 void operation_say_attached(const json_t *operation);
 bool operation_has_state(const json_t *operation, const char *state); /* also for a step */
 
-struct operation_watch { /* each field may be NULL */
-  FILE *progress;        /* gets a line for each change of a step */
+struct operation_watch {                               /* each field may be NULL */
+  FILE *progress;                                      /* gets a line for each change of a step */
+  void (*step_changed)(void *arg, const json_t *step); /* while it runs */
   void (*step_ended)(void *arg, const json_t *step);
   void *arg;
   int64_t (*blocked_timeout_ms)(const json_t *operation); /* see operation_follow_until() */

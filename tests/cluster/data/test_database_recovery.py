@@ -180,7 +180,10 @@ def test_a_partial_restore_is_reported_and_its_repetition_can_be_undone(database
     first = next(one["id"] for one in backups(databases, "plain") if one["member"] == 1 and one["newest"])
     databases.ctl("pause shop/plain 2>&1")
     databases.ctl(f"backup restore {first} --yes 2>&1")
-    assert "member 2 was not restored" in databases.ctl("resume shop/plain 2>&1; test $? = 1")
+    databases.ctl("pause shop/plain 2>&1")  # rewrites the service's record, as a deploy would
+    for command in ("resume", "restart"):
+        assert "member 2 was not restored" in databases.ctl(f"{command} shop/plain 2>&1; test $? = 1")
+    databases.ctl("volume reset shop/plain-data-17@2 --yes 2>&1")
 
     databases.ctl("backup restore shop/plain --yes 2>&1")
     assert "warning" not in databases.ctl("start shop/plain 2>&1")
