@@ -40,9 +40,9 @@ static void note_default(const struct api_cache *cache, Model__DeployedService *
   bool has_default = checkpoint_get(cache, checkpoint->project, checkpoint->follows) && !problem;
   AUTO_FREE char *choice = has_default ? xasprintf("defaults to the older checkpoint %s", checkpoint->follows) : xstrdup("has no default checkpoint");
   deploy_add_note(entry,
-                  "an earlier deploy did not complete and may have changed that data, so `orcactl rollback --with-data` %s: "
+                  "an earlier deploy did not complete and may have changed that data, so `orcactl rollback %s/%s --with-data` %s: "
                   "to select this deploy's, add `--checkpoint %s`",
-                  choice, checkpoint->id);
+                  entry->project, entry->name, choice, checkpoint->id);
 }
 
 static void note_contents(const struct api_cache *cache, Model__DeployedService *entry, const Model__Checkpoint *checkpoint) {
@@ -91,10 +91,11 @@ void checkpoint_notes_add(const struct api_cache *cache, Model__Deploy *deploy) 
       continue;
 
     const Model__CheckpointMember *member = checkpoint_member(cache, checkpoint, entry->name);
-    AUTO_FREE char *problem = checkpoint_default_problem(cache, checkpoint, entry->name);
+    const char *owner = member->owner ? entry->name : first_owner(checkpoint);
+    AUTO_FREE char *problem = checkpoint_default_problem(cache, checkpoint, owner);
     AUTO_FREE char *option = problem ? xasprintf(" --checkpoint %s", checkpoint->id) : NULL;
-    deploy_add_note(entry, "data is not rolled back automatically: to restore it, run `orcactl rollback %s/%s --with-data%s`", entry->project,
-                    member->owner ? entry->name : first_owner(checkpoint), PB_STR(option));
+    deploy_add_note(entry, "data is not rolled back automatically: to restore it, run `orcactl rollback %s/%s --with-data%s`", entry->project, owner,
+                    PB_STR(option));
     api_smap_slot(&hinted, checkpoint->id);
   }
 

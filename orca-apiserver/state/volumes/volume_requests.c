@@ -577,6 +577,7 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
   to->created_ms = record->created_ms;
   PB_SET(to, reset_ms, record->reset_ms);
   PB_SET(to, replaced_ms, record->replaced_ms);
+  PB_SET(to, replaced_before_instance, 0);
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     Model__VolumeCopy *moved = volume_add_copy(edit, to, PB_STR(copy->node), copy->name, copy->role, copy->origin);

@@ -201,7 +201,7 @@ static int start_restores(struct ctl *ctl, const json_t *backups) {
   if (!ctl->argc || (err.code != ERR_CONFLICT && err.code != ERR_NOT_FOUND))
     return ctl_fail(ctl, &err);
 
-  view_say(stderr, "note: restoring the backups one by one: keep this command running");
+  view_say(stderr, "note: restoring the backups one by one; keep this command running");
   return restore_one_by_one(ctl, backups, true);
 }
 

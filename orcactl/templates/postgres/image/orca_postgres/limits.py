@@ -50,7 +50,7 @@ def _restart(role: str) -> bool:
 
 
 def lower(settings: Settings, deadline: float) -> None:
-    """On the primary, after patroni.apply_settings(). No restart begins after the deadline."""
+    """On the primary, after patroni.apply_settings(). No restart starts after the deadline."""
     if int(sql("select count(*) from pg_prepared_xacts")) > _wanted(settings)["max_prepared_transactions"]:
         raise Failure("more transactions are prepared than max_prepared_transactions allows")
     if archive.is_wanted():  # a shutdown refuses clients while it waits for an unreachable archive
@@ -60,7 +60,7 @@ def lower(settings: Settings, deadline: float) -> None:
         if _patroni_has_loaded(settings) and _restart("primary"):
             return
         time.sleep(0.2)
-    raise Failure(f"the restart could not begin within {RESTART_WINDOW} s of the promotion")
+    raise Failure(f"the restart could not start within {RESTART_WINDOW} s of the promotion")
 
 
 def follow_primary() -> None:

@@ -281,7 +281,7 @@ class Member:
             return
 
         self.tried_lowering = True  # a failed restart ends in another promotion
-        say(f"restarting PostgreSQL to lower {names}")
+        say(f"PostgreSQL needs a restart to lower {names}")
         try:
             limits.lower(self.settings, self.lowering_deadline)
         except Failure as error:
@@ -294,7 +294,7 @@ class Member:
 
         try:
             limits.follow_primary()
-        except Failure as error:
+        except (Failure, OSError) as error:
             self.note("settings", str(error))
 
     # ---- the archive
