@@ -94,6 +94,9 @@ def test_a_collector_gets_metrics_and_spans(cluster):
     own = wait_for(lambda: of("/own"), every=0.1)
     assert "parentSpanId" not in own and own["traceId"] != trace and int(own["endTimeUnixNano"]) > int(own["startTimeUnixNano"])
     assert "secret=1" not in json.dumps(Collector.spans)
+
+    # A CPU rate needs the node's second report, which can come just after the first export.
+    wait_for(lambda: any(path == "/v1/metrics" for path, _ in list(Collector.names)), message="the first export")
     wait_for(lambda: ("/v1/metrics", "orca.node.cpu") in Collector.names)
 
 
