@@ -51,8 +51,9 @@ def test_a_pod_lives_longer_than_a_crash(pod):
     orca.wait_for(lambda: fetch(pod, "http://127.0.0.1:9100/") == "hello from the sidecar\n", message="the crashed sidecar is back")
     after = parts(pod)
     assert [after[name]["State"]["StartedAt"] == before[name]["State"]["StartedAt"] for name in ("", "metrics", "tools")] == [True, False, True]
-    instance = pod.instances("web")[0]
-    assert instance["ready"] and instance["containers"][0] == {"name": "metrics", "state": "running", "restarts": 1, "reason": "", "last_end": "exit code 3"}
+    restarted = {"name": "metrics", "state": "running", "restarts": 1, "reason": "", "last_end": "exit code 3"}
+    orca.wait_for(lambda: pod.instances("web")[0]["containers"][0] == restarted, message="the agent reports the restarted sidecar")
+    assert pod.instances("web")[0]["ready"]
     assert "container metrics: running; last exit: exit code 3 (1 restart)" in pod.ctl("explain", "web").stdout
 
     fetch(pod, "http://127.0.0.1:8080/exit?4")  # the network name space ends with the main container, so the others are restarted after it
