@@ -7,6 +7,7 @@
 
 #include "common/alloc.h"
 #include "common/json.h"
+#include "common/subprocess.h"
 #include "orca-agent/docker/docker_cause.h"
 #include "orca-agent/docker/docker_mount.h"
 
@@ -29,8 +30,11 @@ json_t *tool_container_bind(const char *source, const char *target, bool read_on
 }
 
 void tool_container_bind_agent(json_t *mounts) {
-  char self[PATH_MAX] = "";
-  if (readlink("/proc/self/exe", self, sizeof self - 1) > 0) /* else Docker says that the program is missing */
+  char self[PATH_MAX];
+  struct err err;
+
+  /* After a package upgrade, /proc/self/exe names a deleted file until the agent restarts. */
+  if (subprocess_beside("orca-agent", self, &err) == 0) /* else Docker says that the program is missing */
     json_array_append_new(mounts, tool_container_bind(self, TOOL_CONTAINER_AGENT, true));
 }
 

@@ -17,6 +17,7 @@
 
 #include "common/alloc.h"
 #include "common/file.h"
+#include "common/subprocess.h"
 #include "orca-agent/volumes/change_scan.h"
 #include "orca-agent/volumes/file_sums.h"
 #include "orca-agent/volumes/volume_paths.h"
@@ -216,8 +217,10 @@ static int send_round(const struct volumes *v, const char *kind, const char *mar
   if (find_changes(v, mark, &scan, err) < 0)
     return -1;
   put_text(stdout, "");
-  if (fflush(stdout) != 0 || ferror(stdout) || readlink("/proc/self/exe", self, sizeof self - 1) < 0)
+  if (fflush(stdout) != 0 || ferror(stdout))
     return err_errno(err, errno, "starting the transfer");
+  if (subprocess_beside("orca-agent", self, err) < 0)
+    return -1;
   snprintf(rsh, sizeof rsh, "--rsh='%s' volume relay", self);
   snprintf(to, sizeof to, "receiver:%.2000s", v->root);
   /* In place, a large file costs only the blocks that have changed. With --sparse rsync writes in small pieces, which is slow. */

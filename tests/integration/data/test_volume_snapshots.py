@@ -9,7 +9,7 @@ import shutil
 import pytest
 from backups import PROGRAMS, container, in_background, local, read, service, settings, write
 from file_trees import small_disk
-from orca import Cluster, busybox_image, docker, docker_get, wait_for
+from orca import BIN, Cluster, busybox_image, docker, docker_get, wait_for
 from servers.private_docker import PrivateDocker
 from volume_users import deploy_on, inspect
 
@@ -53,6 +53,20 @@ def wait_for_cleanup(c, volumes):
         containers = docker("ps", "-a", "--filter", label, "--format", "{{.Names}} {{.State}}")
         return not re.search("-move-|-pause-|-copy |paused", containers) and len(docker("volume", "ls", "-q", "--filter", label).split()) == volumes
     wait_for(is_clean, 90, every=0.5, message="no helper container, pause or surplus volume is left")
+
+
+def test_a_checkpoint_works_between_a_package_upgrade_and_the_agent_restart(tmp_path):
+    programs = shutil.copytree(BIN, tmp_path / "bin")
+    with Cluster(programs=programs) as c:
+        c.deploy("shop", db(1))
+        write(c, "kept")
+
+        (programs / "orca-agent").unlink()
+        shutil.copy(BIN / "orca-agent", programs)
+        c.deploy("shop", db(2))
+
+        (snapshot,) = copies(c, "snapshot")
+        assert (snapshot / "words").read_text() == "kept\n"
 
 
 @pytest.mark.usefixtures("allowed_tmp_path")
