@@ -1,7 +1,7 @@
 /* Chooses which images, containers and volumes of a node are removed.
  *
- * Removed is what this cluster has used on the node, and what nobody uses or needs any more. Of each repository the newest `keep_images` of these
- * images stay. Threads: pure functions. */
+ * Removed is what this cluster has used on the node, and what nobody uses or needs any more. Of these images, each repository keeps its
+ * `keep_images` most recently used. Threads: pure functions. */
 #ifndef ORCA_AGENT_GC_GC_CHOICE_H
 #define ORCA_AGENT_GC_GC_CHOICE_H
 
