@@ -95,8 +95,8 @@ static const char *remedy(const struct node_config *node, uint32_t port, const c
                                      : "; this port is not configurable";
 }
 
-static int refuse(const struct node_config *node, uint32_t port, const char *owner, struct err *err) {
-  return err_set(err, ERR_DENIED, "port %u is reserved for %s: choose another port%s", port, owner, remedy(node, port, owner));
+static int refuse(uint32_t port, const char *owner, const char *alternatives, struct err *err) {
+  return err_set(err, ERR_DENIED, "port %u is reserved for %s: choose another port%s", port, owner, alternatives);
 }
 
 static uint32_t proxy_port(const struct node_config *node, const Model__ClusterSpec *cluster, bool https) {
@@ -127,7 +127,7 @@ int daemon_ports_check_proxy_change(const struct node_config *node, const Model_
     return err_set(err, ERR_DENIED, "HTTP and HTTPS cannot share port %u: set `http_port` and `https_port` to different ports", port);
 
   const char *owner = owner_besides_proxy(node, cluster, port);
-  return owner ? err_set(err, ERR_DENIED, "port %u is reserved for %s: choose another port", port, owner) : 0;
+  return owner ? refuse(port, owner, "", err) : 0;
 }
 
 bool daemon_port_is_front(const struct node_config *node, const Model__ClusterSpec *cluster, const Model__PortMap *map) {
@@ -144,7 +144,7 @@ int daemon_ports_check(const struct node_config *node, const Model__ClusterSpec 
     if (!owner)
       continue;
     *ret_key = spec_port_key(spec, first);
-    return refuse(node, port, owner, err);
+    return refuse(port, owner, remedy(node, port, owner), err);
   }
   return 0;
 }
@@ -157,7 +157,7 @@ int daemon_ports_check_proxied(const struct node_config *node, const Model__Clus
         first <= DNS_PORT && last >= DNS_PORT ? "orca's DNS server" : daemon_port_owner(node, cluster, NULL, first, last, map.protocol, &port);
     bool of_node_ports = n || !PB_GET(spec, node_port, 0);
     if (owner && !(of_node_ports && daemon_port_is_front(node, cluster, &map)))
-      return refuse(node, port, owner, err);
+      return refuse(port, owner, remedy(node, port, owner), err);
   }
   return 0;
 }

@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/spec/rollout/current.h"
 #include "orca-apiserver/gateway/gateway.h"
+#include "orca-apiserver/gateway/route_table.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/state/failed_output.h"
 #include "orca-apiserver/state/job_runs.h"
@@ -166,6 +167,40 @@ static void write_service(const struct follow *f, const struct followed *one, co
   api_json_object_end(json);
 }
 
+/* Whether the proxy has acknowledged the current cluster.toml. The route table can lag behind the cache. */
+static bool has_settings(const struct api *api, const struct api_proxy *proxy) {
+  uint64_t stored = 0;
+  api_cache_cluster(&api->cache, &stored);
+  return proxy->acked >= stored && proxy->acked >= gateway_routes(api->gateway)->settings_version;
+}
+
+static bool proxies_have_settings(const struct api *api) {
+  const struct api_smap *proxies = &gateway_routes(api->gateway)->proxies;
+  for (size_t i = 0; i < proxies->count; i++) {
+    const struct api_proxy *proxy = proxies->list[i].value;
+    if (proxy->connected && !has_settings(api, proxy))
+      return false;
+  }
+  return true;
+}
+
+static bool reports_proxy_ports(const struct follow *f, const Model__Deploy *deploy) {
+  return deploy->cluster_changed && f->api->gateway && !api_auth_is_limited(&f->api->cache, &f->who);
+}
+
+static void write_port_faults(const struct api *api, struct api_json *json) {
+  const struct api_smap *proxies = &gateway_routes(api->gateway)->proxies;
+  for (size_t i = 0; i < proxies->count; i++) {
+    const struct api_proxy *proxy = proxies->list[i].value;
+    if (!proxy->connected || !has_settings(api, proxy) || !strstr(proxy->fault, "listen on port"))
+      continue;
+
+    char *note = xasprintf("warning: the proxy on node %s can't %s; free the port, or choose another and deploy again", proxy->name, proxy->fault);
+    api_json_str(json, NULL, note);
+    free(note);
+  }
+}
+
 static void write_notes(const struct follow *f, const Model__Deploy *deploy, struct api_json *json) {
   api_json_array(json, "notes");
   for (size_t i = 0; i < deploy->n_services; i++) {
@@ -178,6 +213,8 @@ static void write_notes(const struct follow *f, const Model__Deploy *deploy, str
   }
   if (deploy->returning && deploy->cluster_changed && !api_auth_is_limited(&f->api->cache, &f->who))
     api_json_str(json, NULL, "cluster.toml: changes are not rolled back");
+  if (reports_proxy_ports(f, deploy))
+    write_port_faults(f->api, json);
   api_json_array_end(json);
 }
 
@@ -198,10 +235,10 @@ static void write_done(const struct follow *f, const Model__Deploy *deploy, stru
   api_event_end(&json);
 }
 
-/* Waits until the proxies serve the new routes, so that requests after a deploy reach it. A proxy that doesn't respond is ignored after a while. */
-static bool is_routed(struct follow *f) {
+/* Waits until the proxies serve the new routes and settings, so that requests after a deploy reach it. An unresponsive proxy times out. */
+static bool is_routed(struct follow *f, const Model__Deploy *deploy) {
   struct api *api = f->api;
-  bool routed = true;
+  bool routed = !reports_proxy_ports(f, deploy) || proxies_have_settings(api);
   for (size_t i = 0; api->gateway && i < f->count && routed; i++)
     routed = gateway_is_routed(api->gateway, f->list[i].project, f->list[i].name);
   if (!routed && !f->routed_by) {
@@ -274,7 +311,7 @@ static enum api_piece fill(void *arg, struct buf *out) {
   deploy = deploy ? deploy : &missing;
   if (out->len != len)
     f->progress_at = now;
-  if (deploy_is_open(deploy) ? may_still_end(f, deploy, now) : !is_routed(f) || !has_output(f))
+  if (deploy_is_open(deploy) ? may_still_end(f, deploy, now) : !is_routed(f, deploy) || !has_output(f))
     return out->len ? API_PIECE_SOME : API_PIECE_NONE;
   write_done(f, deploy, out);
   return API_PIECE_LAST;

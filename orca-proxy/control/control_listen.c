@@ -69,9 +69,8 @@ static bool follow_http(struct control *c, struct err *fault) {
 }
 
 /* Listens for HTTPS once there is a certificate or a service for other names, and keeps listening. Returns whether the sockets have changed. */
-static bool follow_https(struct control *c, bool wait_if_taken, struct err *fault) {
+static bool follow_https(struct control *c, uint16_t port, bool wait_if_taken, struct err *fault) {
   struct listen_address list[2];
-  uint16_t port = control_https_port(c);
   bool wanted = (c->sites && sites_tls(c->sites)) || (c->tables.newest && c->tables.newest->tls_default.port);
   if (!wanted || port == c->listen.https_port)
     return false;
@@ -143,7 +142,7 @@ void control_listen_follow(struct control *c) {
   bool changed = control_ports_follow(c, false, &http); /* first: another service of this node may need a port that has become free */
   control_udp_follow(c, &http);
   changed |= follow_api(c, false, &api);
-  changed |= follow_https(c, false, &http);
+  changed |= follow_https(c, control_https_port(c), false, &http);
   changed |= follow_http(c, &http);
 
   /* Publish after the HTTPS port opens, because workers redirect to it, and before give_sockets(), because handshakes need the certificates. */
@@ -174,6 +173,16 @@ static void take_sockets(struct control *c) {
     handover_ask(c->daemon->config.run_dir, &c->sockets);
 }
 
+/* Like HTTP, falls back to the port in node.toml. `fault` is always about the configured port. */
+static void open_https(struct control *c, struct err *fault) {
+  uint16_t port = control_https_port(c), fallback = c->daemon->config.port_https;
+  if (follow_https(c, port, true, fault) || port == fallback)
+    return;
+
+  struct err ignored;
+  (void)follow_https(c, fallback, true, &ignored);
+}
+
 int control_listen_open(struct control *c, struct err *err) {
   struct err api = {0};
   uint16_t port = control_http_port(c);
@@ -191,7 +200,7 @@ int control_listen_open(struct control *c, struct err *err) {
     return -1;
   c->listen.port = port;
   (void)follow_api(c, true, &api);
-  (void)follow_https(c, true, &api);
+  open_https(c, &api);
   (void)control_ports_follow(c, true, &api);
   control_udp_follow(c, &api);
   if (api.code != ERR_NONE && !*c->listen.fault) {

@@ -42,7 +42,7 @@ def follow_redirect(c, context, port):
 
 def set_https_port(c, port):
     (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[proxy]\nhttps_port = {port}\n')
-    c.ctl("-C", str(c.infra), "deploy")
+    return c.ctl("-C", str(c.infra), "deploy").stdout
 
 
 def test_the_first_redirect_points_to_an_open_port():
@@ -60,6 +60,33 @@ def test_redirects_follow_a_change_of_the_port():
 
         with socket.create_server((c.address, 8444)):
             set_https_port(c, 8444)
+            wait_for(lambda: "can't listen on port 8444" in c.ctl("status").stdout, message="the port conflict")
+            follow_redirect(c, context, c.ports["https"])
+
+        follow_redirect(c, context, 8444)
+
+
+def test_a_deploy_reports_a_port_conflict():
+    with Cluster() as c:
+        follow_redirect(c, deploy_with_certificate(c), c.ports["https"])
+
+        with socket.create_server((c.address, 8444)):
+            output = set_https_port(c, 8444)
+            assert "warning: the proxy on node n1 can't listen on port 8444: Address already in use" in output
+            assert "free the port, or choose another" in output
+
+            assert "can't listen" not in set_https_port(c, 8445)
+
+
+def test_a_restart_during_a_port_conflict_falls_back_to_the_node_port():
+    with Cluster() as c:
+        context = deploy_with_certificate(c)
+        set_https_port(c, 8444)
+        follow_redirect(c, context, 8444)
+        c.stop()
+
+        with socket.create_server((c.address, 8444)):
+            c.start()
             wait_for(lambda: "can't listen on port 8444" in c.ctl("status").stdout, message="the port conflict")
             follow_redirect(c, context, c.ports["https"])
 
