@@ -47,10 +47,10 @@ static int take_new_parts(json_t *service, const struct postgres_wish *wish, str
   return rc;
 }
 
-/* Returns the position of the disk check, or -1. */
-static int find_disk_check(const json_t *service) {
+/* Returns the position of the check with this path, or -1. */
+static int find_check(const json_t *service, const char *path) {
   json_each(check, json_object_get(service, "checks")) {
-    if (strcmp(json_text(check, "path"), "/disk") == 0)
+    if (strcmp(json_text(check, "path"), path) == 0)
       return (int)check_at;
   }
   return -1;
@@ -59,7 +59,7 @@ static int find_disk_check(const json_t *service) {
 /* The new database has the old one's image, settings and secrets. It writes to the archive only as a stanza of its own. */
 static int describe(json_t *service, const struct postgres_wish *wish, const char *moment, struct err *err) {
   json_t *env = json_object_get(service, "env");
-  bool checks_disk = find_disk_check(service) >= 0;
+  bool checks_disk = find_check(service, "/disk") >= 0, checks_limits = find_check(service, "/limits") >= 0;
   database_detach(service, wish->name);
   json_object_del(service, "project");
   json_object_set_new(service, "replicas", json_integer(wish->members));
@@ -75,10 +75,12 @@ static int describe(json_t *service, const struct postgres_wish *wish, const cha
   if (take_new_parts(service, wish, err) < 0)
     return -1;
 
-  /* The image of an earlier release would fail that check. */
+  /* The image of an earlier release would fail these checks. */
   json_t *checks = json_object_get(service, "checks");
   if (!checks_disk)
-    json_array_remove(checks, (size_t)find_disk_check(service));
+    json_array_remove(checks, (size_t)find_check(service, "/disk"));
+  if (!checks_limits)
+    json_array_remove(checks, (size_t)find_check(service, "/limits"));
   if (!json_array_size(checks))
     json_object_del(service, "checks");
   return 0;

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
+#include "common/spec/roles.h"
 #include "orca-apiserver/checkpoints/checkpoint_notes.h"
 #include "orca-apiserver/controllers/deploys/deploy_return.h"
 #include "orca-apiserver/controllers/deploys/process_repair.h"
@@ -15,6 +16,7 @@
 #include "orca-apiserver/deploy/secret_changes.h"
 #include "orca-apiserver/deploy/stored_files.h"
 #include "orca-apiserver/views/deploy_result.h"
+#include "orca-apiserver/views/role_view.h"
 
 #define LAST_REPORT_MS 2500 /* after the end of a deploy, the proxies have told of its last requests */
 #define ROUND_OPS 3000u     /* a transaction has at most 10,000 */
@@ -247,6 +249,17 @@ static void note_failed_pull(const struct api_cache *cache, Model__DeployedServi
                     status->pull_error);
 }
 
+/* Checks never fail a rollout, but they can show that a deployed setting is not in effect. */
+static void note_failed_checks(const struct api_cache *cache, Model__DeployedService *entry) {
+  const Model__Service *service = api_cache_service(cache, entry->project, entry->name, NULL);
+  if (!service || !entry->rolls || entry->result != MODEL__DEPLOY_RESULT__DEPLOY_SUCCEEDED)
+    return;
+
+  struct failed_check failed[NAMED_PROBES_MAX];
+  for (size_t i = 0, count = failed_checks_of(cache, service, failed, NAMED_PROBES_MAX); i < count; i++)
+    deploy_add_note(entry, "warning: %s", failed[i].text);
+}
+
 /* Only the failure of an unchanged service lets an atomic deploy end without a revert. */
 static void note_missing_revert(const Model__Deploy *deploy, Model__DeployedService *entry) {
   if (deploy->atomic && !deploy->returning && entry->result >= MODEL__DEPLOY_RESULT__DEPLOY_BLOCKED)
@@ -261,6 +274,7 @@ static void end(struct round *r, Model__Deploy *deploy) {
     Model__DeployedService *entry = deploy->services[i];
     if (!entry->job) {
       note_routes(r, entry);
+      note_failed_checks(r->cache, entry);
       check_removal(r, deploy, entry);
       deploy_return_end(r->cache, deploy, entry, r->txn);
     }

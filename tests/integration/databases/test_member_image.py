@@ -139,6 +139,24 @@ def test_a_deploy_lowers_the_limits_of_one_member(cluster, image, archive):
 
     assert deploy(30, extra="superuser_reserved_connections = 40")[0] == "60"  # PostgreSQL does not start with these
     eventually("insert into orders default values returning 1")
+    wait_for(lambda: "cannot lower max_connections" in c.ctl("status", check=False).stdout, 60, every=1)
+
+
+def test_a_deploy_reports_a_limit_that_it_cannot_lower(cluster, image, archive):
+    c = cluster
+    (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[backup]\nenabled = false\n[policy]\nallow_host_paths = ["{archive}"]\n')
+    service = create(c, image, "--archive", str(archive))
+    service = service.replace("deploy = {", 'deploy = { min_ready = "15s",')  # a busy machine delays the check
+    assert "check limits" not in c.deploy("shop", service, timeout=300).stdout
+
+    archive.chmod(0)
+    output = c.deploy("shop", service.replace("shared_buffers = 256MB", "max_connections = 50"), timeout=300).stdout
+    assert re.search("warning: check limits is failing .* cannot lower max_connections: .* run `orcactl restart`", output), output
+    assert sql(c, "create table orders (); show max_connections") == "100"
+
+    archive.chmod(0o700)
+    assert "check limits" not in c.ctl("restart", "shop/db", "--wait", timeout=300).stdout
+    assert sql(c, "show max_connections") == "50"
 
 
 def test_a_deploy_and_a_restart_lower_the_limits_of_three_members(image):
@@ -194,16 +212,16 @@ def test_a_deploy_and_a_restart_lower_the_limits_of_three_members(image):
 
 
 @pytest.mark.parametrize("has_check", [True, False])
-def test_db_restore_adds_no_disk_check_to_an_earlier_image(cluster, has_check):
+def test_db_restore_adds_no_check_to_an_earlier_image(cluster, has_check):
     """Only the written file matters, so the image need not build."""
     c = cluster
     text = create(c, "scratch", "--archive", str(c.dir / "archive"))
-    c.write("shop", text if has_check else text.replace('[[service.checks]]\nname = "disk"\npath = "/disk"\nport = 8009\n', ""))
+    c.write("shop", text if has_check else re.sub(r'\[\[service.checks]]\nname = "(disk|limits)"[^[]*', "", text))
     (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[policy]\nallow_host_paths = ["{c.dir}"]\n')
 
     c.ctl("-C", str(c.infra), "db", "restore", "shop/db", "--to", "latest", check=False)
     restored = (c.infra / "services/shop/service.toml").read_text().split("restored to latest")[1]
-    assert ('"/disk"' in restored) == has_check
+    assert ('"/disk"' in restored) == ('"/limits"' in restored) == has_check
 
 
 def test_the_preview_of_a_restored_database_starts_empty_and_archives_nothing(cluster, image, archive):

@@ -32,7 +32,7 @@ def test_a_replicated_database_becomes_one_member_without_an_archive(cluster):
     spec = wait_for(lambda: c.api("GET", "/api/v1/services/db?project=try").json().get("spec"))
     assert spec["env"]["POSTGRES_MEMBERS"] == "1"
     assert not [name for name in spec["env"] if name.startswith(("PGBACKREST_", "POSTGRES_RESTORE_"))]
-    assert not spec.get("mounts") and [check["name"] for check in spec["checks"]] == ["disk"]
+    assert not spec.get("mounts") and [check["name"] for check in spec["checks"]] == ["disk", "limits"]
 
 
 def test_a_process_may_reach_what_its_parent_allows(cluster):

@@ -26,6 +26,7 @@ ROLLBACK_PEER_TIMEOUT = 30  # seconds for all members to start, before a majorit
 ARCHIVE_INTERVAL = 10  # seconds
 ARCHIVE_VERDICT_LASTS = 180  # seconds; a folder whose server is gone may never answer
 BACKUP_PAUSE = 60  # seconds after one has failed
+REPLICA_RESTART_PAUSE = 15  # seconds after one has failed
 
 
 def ask(name: str) -> Optional[guards.Facts]:
@@ -81,6 +82,8 @@ class Member:
         self.started_with_high_limits = False  # cleared after the first promotion
         self.tried_lowering = False
         self.lowering_deadline = 0.0
+        self.high_limits = ""  # the names of the limits that could not be lowered
+        self.next_replica_restart = 0.0
         self.marker = ""
         self.wal_position: list[int] = []
         self.backup_origin = backup_origin()
@@ -278,6 +281,7 @@ class Member:
     def lower_limits(self) -> None:
         names = ", ".join(limits.too_high(self.settings))
         if not names or self.tried_lowering or self.ending:
+            self.high_limits = names
             return
 
         self.tried_lowering = True  # a failed restart ends in another promotion
@@ -285,16 +289,18 @@ class Member:
         try:
             limits.lower(self.settings, self.lowering_deadline)
         except Failure as error:
+            self.high_limits = names
             say(f"cannot lower {names}: {error}. Fix the cause, then run `orcactl restart`")
 
     def tend_replica(self, state: dict[str, Any]) -> None:
         self.lowering_deadline = time.monotonic() + limits.RESTART_WINDOW
-        if self.ending or not state.get("xlog", {}).get("paused"):
+        if self.ending or not state.get("xlog", {}).get("paused") or time.monotonic() < self.next_replica_restart:
             return
 
         try:
             limits.follow_primary()
         except (Failure, OSError) as error:
+            self.next_replica_restart = time.monotonic() + REPLICA_RESTART_PAUSE
             self.note("settings", str(error))
 
     # ---- the archive
@@ -365,12 +371,17 @@ class Member:
         problem, since = self.archive_verdict
         return "the archive is not responding" if archive.is_wanted() and time.monotonic() - since > ARCHIVE_VERDICT_LASTS else problem
 
+    def why_not_lowered(self) -> str:
+        """The cause would exceed the length of a check's message."""
+        return f"cannot lower {self.high_limits}: fix the cause in `orcactl logs`, then run `orcactl restart`" if self.high_limits else ""
+
     def answer(self, path: str) -> tuple[int, str]:
         if path == "/facts":
             return 200, json.dumps(dataclasses.asdict(self.facts()))
         if path == "/free":
             return 200, str(disk.free_bytes())
-        probe = {"/live": self.why_not_live, "/ready": self.why_not_ready, "/archive": self.why_not_archived, "/disk": disk.why_nearly_full}.get(path)
+        probe = {"/live": self.why_not_live, "/ready": self.why_not_ready, "/archive": self.why_not_archived, "/disk": disk.why_nearly_full,
+                 "/limits": self.why_not_lowered}.get(path)
         problem = probe() if probe else "unknown probe"
         return 503 if problem else 200, problem
 
