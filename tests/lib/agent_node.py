@@ -133,6 +133,11 @@ class Agent:
         return self.wait(lambda kind, v: kind == "status" and v["id"] == instance and all(v[k] == w for k, w in want.items()) and v, since, timeout,
                          message=f"{instance} {want}")
 
+    def failure(self, text, since=0):
+        """Waits for a failure event that contains the text, and returns its message. A retry can replace a status before it is reported."""
+        return self.wait(lambda kind, v: kind == "event" and v["kind"] == "instance.failed" and text in v["message"] and v["message"], since,
+                         message=f"a failure with {text!r}")
+
     def gone(self, instance, since=0, timeout=20):
         return self.wait(lambda kind, v: kind == "gone" and v == instance, since, timeout, message=f"{instance} gone")
 

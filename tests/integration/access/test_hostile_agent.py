@@ -48,17 +48,22 @@ def test_there_are_enough_of_them():
 def test_each_is_refused_with_its_key(job):
     with Agent() as a:
         a.wait(lambda kind, v: kind == "full")
-        wanted, unnamed, sent = {}, 0, []
+        wanted, unnamed, sent = {}, [], []
         for n, (label, spec, key) in enumerate(PACKED):
             if "\\000" in as_proto(spec):
                 continue  # not a message at all: below
             name, project = spec["name"], spec["project"]
             if key in ("name", "project"):
-                unnamed += 1
+                unnamed.append(assignment(as_proto(spec), project, name, 1, job=job))
             else:
                 name = f"h{n}"
                 wanted[f"{project}/{name}.1"] = (label, key)
             sent.append(assignment(as_proto({**spec, "name": name}), project, name, 1, job=job))
+
+        push(a, *unnamed)  # first, because the other failures can overflow the agent's event queue
+        said = a.wait(lambda kind, v: kind == "event" and v["kind"] == "node.assignment_refused" and v)
+        assert said["message"].startswith(f"ignored {len(unnamed)} "), said
+
         push(a, *sent)
         wait_for(lambda: set(wanted) <= set(latest(a)), 30, message="all are judged")
         wrong = {}
@@ -76,8 +81,6 @@ def test_each_is_refused_with_its_key(job):
             wait_for(judged, 15)
         except AssertionError:
             raise AssertionError(f"{len(wrong)}: {list(wrong.items())[:10]}") from None
-        said = a.wait(lambda kind, v: kind == "event" and v["kind"] == "node.assignment_refused" and v)
-        assert said["message"].startswith(f"ignored {unnamed} "), said
         assert set(latest(a)) == set(wanted), "one without a valid name is reported as an instance"
         nothing_made(a)
         assert not any(ord(ch) < 32 and ch != "\n" for ch in (a.dir / "log").read_text()), "its log has control characters"
@@ -177,8 +180,7 @@ def test_a_folder_that_became_a_link_is_not_mounted_when_it_starts_again(tmp_pat
         (tmp_path / "data").rmdir()
         (tmp_path / "data").symlink_to("/etc")
         docker("kill", a.name("web"))
-        said = a.wait(lambda kind, v: kind == "status" and v["id"] == "shop/web.1" and "symbolic link" in v["reason"] and v)
-        assert str(tmp_path) in said["reason"]
+        assert str(tmp_path) in a.failure("symbolic link")
         assert not docker("ps", "-q", "--filter", f"name={a.name('web')}")  # the agent may have removed it already
         # What is there is judged when it is made anew, and refused by where it leads; put right, it runs.
         a.assign("web", 1, 1, 2)

@@ -296,7 +296,8 @@ def test_no_link_leads_a_volume_out_of_what_is_allowed(tmp_path):
         (allowed / "good").symlink_to("/etc")
         mark = a.mark()
         docker("kill", a.name("good"))
-        assert "symbolic link" in a.status("shop/good.1", mark, phase="failed")["reason"]
+        a.status("shop/good.1", mark, phase="failed")
+        assert str(allowed / "good") in a.failure("symbolic link", mark)
 
 
 def test_volumes_and_infra_files():

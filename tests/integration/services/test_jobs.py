@@ -228,7 +228,7 @@ def test_tasks(shared):
     assert container["HostConfig"]["RestartPolicy"]["Name"] in ("no", "") and container["HostConfig"]["Memory"] == 32 << 20
     assert "default/held.1" in shared.ctl("ps").stdout
     assert shared.api("POST", "/api/v1/tasks", body).status == 409
-    assert [t["name"] for t in shared.api("GET", "/tasks").json()["tasks"] if t["status"] == "running"] == ["held"]
+    assert wait_for(lambda: [t["name"] for t in shared.api("GET", "/tasks").json()["tasks"] if t["status"] == "running"]) == ["held"]
     assert "default/held" not in shared.ctl("job", "list").stdout
     shared.ctl("job", "rm", "held", "--yes")
     wait_for(lambda: not shared.containers("default/held"), 20, message="gone")
