@@ -40,15 +40,16 @@ void control_listen_store(const struct control *c) {
   }
 }
 
-static int listen_for_http(struct control *c, uint16_t port, bool wait_if_taken, struct err *err) {
+/* Opens an HTTP or HTTPS port on all addresses, or on none. */
+static int open_port(struct control *c, enum front front, uint16_t port, bool wait_if_taken, struct err *err) {
+  uint16_t previous = front == FRONT_HTTPS ? c->listen.https_port : c->listen.port;
   struct listen_address now[2], before[2];
   unsigned count = listen_http(c->daemon->config.address, port, now);
   for (unsigned i = 0; i < count; i++) {
     if (wait_if_taken)
       listen_close_conflicts(&c->sockets, &now[i], fdstore_remove);
-    if (listen_ensure(&c->sockets, FRONT_HTTP, &now[i], c->worker_most, wait_if_taken, err) < 0) {
-      listen_close_others(&c->sockets, FRONT_HTTP, before, c->listen.port ? listen_http(c->daemon->config.address, c->listen.port, before) : 0,
-                          fdstore_remove);
+    if (listen_ensure(&c->sockets, front, &now[i], c->worker_most, wait_if_taken, err) < 0) {
+      listen_close_others(&c->sockets, front, before, previous ? listen_http(c->daemon->config.address, previous, before) : 0, fdstore_remove);
       return -1;
     }
   }
@@ -59,7 +60,7 @@ static int listen_for_http(struct control *c, uint16_t port, bool wait_if_taken,
 static bool follow_http(struct control *c, struct err *fault) {
   struct listen_address keep[2];
   uint16_t port = control_http_port(c), before = c->listen.port;
-  if (port == c->listen.port || listen_for_http(c, port, false, fault) < 0)
+  if (port == c->listen.port || open_port(c, FRONT_HTTP, port, false, fault) < 0)
     return false;
   c->listen.port = port;
   listen_close_others(&c->sockets, FRONT_HTTP, keep, listen_http(c->daemon->config.address, port, keep), fdstore_remove);
@@ -74,15 +75,11 @@ static bool follow_https(struct control *c, uint16_t port, bool wait_if_taken, s
   bool wanted = (c->sites && sites_tls(c->sites)) || (c->tables.newest && c->tables.newest->tls_default.port);
   if (!wanted || port == c->listen.https_port)
     return false;
-  unsigned count = listen_http(c->daemon->config.address, port, list);
-  for (unsigned i = 0; i < count; i++) {
-    if (wait_if_taken)
-      listen_close_conflicts(&c->sockets, &list[i], fdstore_remove);
-    if (listen_ensure(&c->sockets, FRONT_HTTPS, &list[i], c->worker_most, wait_if_taken, fault) < 0)
-      return false;
-  }
+  if (open_port(c, FRONT_HTTPS, port, wait_if_taken, fault) < 0)
+    return false;
+
   c->listen.https_port = port;
-  listen_close_others(&c->sockets, FRONT_HTTPS, list, count, fdstore_remove);
+  listen_close_others(&c->sockets, FRONT_HTTPS, list, listen_http(c->daemon->config.address, port, list), fdstore_remove);
   log_info("listening for HTTPS", "port", log_u64(port));
   return true;
 }
@@ -187,12 +184,12 @@ int control_listen_open(struct control *c, struct err *err) {
   struct err api = {0};
   uint16_t port = control_http_port(c);
   take_sockets(c);
-  int rc = listen_for_http(c, port, true, err);
+  int rc = open_port(c, FRONT_HTTP, port, true, err);
   if (rc < 0 && port != c->daemon->config.port_http) { /* the saved port is in use by another process: use the one of node.toml */
     snprintf(c->listen.fault, sizeof c->listen.fault, "%.250s", err->msg);
     log_error("not listening on the port set in cluster.toml", "port", log_u64(port), "error", err->msg);
     port = c->daemon->config.port_http;
-    rc = listen_for_http(c, port, true, err);
+    rc = open_port(c, FRONT_HTTP, port, true, err);
     if (rc == 0)
       loop_timer_in(c->loop, &c->listen.again, LISTEN_AGAIN);
   }
