@@ -21,6 +21,7 @@
 
 #define GRACE_MS 60000
 #define ROUTED (2 * NS_PER_SEC)
+#define SETTINGS_APPLIED (10 * NS_PER_SEC)
 #define OUTPUT_WAIT (12 * NS_PER_SEC) /* more than the usual stop_grace */
 
 struct followed {
@@ -188,15 +189,25 @@ static bool reports_proxy_ports(const struct follow *f, const Model__Deploy *dep
   return deploy->cluster_changed && f->api->gateway && !api_auth_is_limited(&f->api->cache, &f->who);
 }
 
+/* Returns NULL if there is nothing to report. The caller frees the result. */
+static char *port_warning(const struct api *api, const struct api_proxy *proxy) {
+  if (!proxy->connected)
+    return NULL;
+  if (!has_settings(api, proxy))
+    return xasprintf("warning: the proxy on node %s has not confirmed the new settings; see `orcactl status`", proxy->name);
+  if (!strstr(proxy->fault, "listen on ") && !strstr(proxy->fault, "listen for the API on "))
+    return NULL;
+
+  const char *remedy = strstr(proxy->fault, "already in use") ? "; free the port, or choose another and deploy again" : "";
+  return xasprintf("warning: the proxy on node %s can't %s%s", proxy->name, proxy->fault, remedy);
+}
+
 static void write_port_faults(const struct api *api, struct api_json *json) {
   const struct api_smap *proxies = &gateway_routes(api->gateway)->proxies;
   for (size_t i = 0; i < proxies->count; i++) {
-    const struct api_proxy *proxy = proxies->list[i].value;
-    if (!proxy->connected || !has_settings(api, proxy) || !strstr(proxy->fault, "listen on port"))
-      continue;
-
-    char *note = xasprintf("warning: the proxy on node %s can't %s; free the port, or choose another and deploy again", proxy->name, proxy->fault);
-    api_json_str(json, NULL, note);
+    char *note = port_warning(api, proxies->list[i].value);
+    if (note)
+      api_json_str(json, NULL, note);
     free(note);
   }
 }
@@ -239,11 +250,12 @@ static void write_done(const struct follow *f, const Model__Deploy *deploy, stru
 static bool is_routed(struct follow *f, const Model__Deploy *deploy) {
   struct api *api = f->api;
   bool routed = !reports_proxy_ports(f, deploy) || proxies_have_settings(api);
+  int64_t timeout = routed ? ROUTED : SETTINGS_APPLIED;
   for (size_t i = 0; api->gateway && i < f->count && routed; i++)
     routed = gateway_is_routed(api->gateway, f->list[i].project, f->list[i].name);
   if (!routed && !f->routed_by) {
-    f->routed_by = loop_now(api->loop) + ROUTED;
-    api_wait_for_revision(api, UINT64_MAX, ROUTED, api_wake_streams, api);
+    f->routed_by = loop_now(api->loop) + timeout;
+    api_wait_for_revision(api, UINT64_MAX, timeout, api_wake_streams, api);
   }
   return routed || loop_now(api->loop) >= f->routed_by;
 }

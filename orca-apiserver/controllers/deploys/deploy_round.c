@@ -274,7 +274,8 @@ static void end(struct round *r, Model__Deploy *deploy) {
     Model__DeployedService *entry = deploy->services[i];
     if (!entry->job) {
       note_routes(r, entry);
-      note_failed_checks(r->cache, entry);
+      if (!deploy->returning)
+        note_failed_checks(r->cache, entry);
       check_removal(r, deploy, entry);
       deploy_return_end(r->cache, deploy, entry, r->txn);
     }
