@@ -83,8 +83,7 @@ def postgres(node, name, statement):
 def create_databases(databases, bucket, ca):
     databases.create("old", f"--replicas 1 --archive {bucket}/wal")
     databases.edit('[[service.checks]]\nname = "disk"\npath = "/disk"\nport = 8009\n', "")
-    databases.edit('[[service.checks]]\nname = "limits"\npath = "/limits"\nport = 8009\n', "")
-    databases.edit('interval = "1s" # fails before the deploy finishes\ninitial_delay = "3s"\n', "")
+    databases.edit('[[service.checks]]\nname = "limits"\npath = "/limits"\nport = 8009\ninterval = "1s"', "")
     released = subprocess.run(["git", "archive", f"{RELEASE}:orcactl/templates/postgres/image"], cwd=ROOT, capture_output=True, check=True).stdout
     databases.first.run("sh", "-c", "cd /root/infra/services/shop/old-image && rm -r orca_postgres && tar x", data=released)
     databases.create("db", f"--replicas 3 --archive {bucket}/wal")

@@ -26,7 +26,8 @@ ROLLBACK_PEER_TIMEOUT = 30  # seconds for all members to start, before a majorit
 ARCHIVE_INTERVAL = 10  # seconds
 ARCHIVE_VERDICT_LASTS = 180  # seconds; a folder whose server is gone may never answer
 BACKUP_PAUSE = 60  # seconds after one has failed
-REPLICA_RESTART_PAUSE = 15  # seconds after one has failed
+REPLICA_RESTART_PAUSE = 15  # seconds after a failed restart
+LIMITS_INTERVAL = 30  # seconds
 
 
 def ask(name: str) -> Optional[guards.Facts]:
@@ -83,6 +84,7 @@ class Member:
         self.tried_lowering = False
         self.lowering_deadline = 0.0
         self.high_limits = ""  # the names of the limits that could not be lowered
+        self.next_limits_check = 0.0
         self.next_replica_restart = 0.0
         self.marker = ""
         self.wal_position: list[int] = []
@@ -253,6 +255,7 @@ class Member:
                 self.settings_applied = False
             elif not self.settings_applied:
                 self.apply_settings()
+            self.recheck_limits()
             time.sleep(1)
         if not self.ending:
             raise Failure(f"Patroni exited with code {self.patroni_process.returncode}")
@@ -291,6 +294,17 @@ class Member:
         except Failure as error:
             self.high_limits = names
             say(f"cannot lower {names}: {error}. Fix the cause, then run `orcactl restart`")
+
+    def recheck_limits(self) -> None:
+        """A slow restart or another primary may have lowered the limits since the failure."""
+        if not self.high_limits or time.monotonic() < self.next_limits_check:
+            return
+
+        self.next_limits_check = time.monotonic() + LIMITS_INTERVAL
+        try:
+            self.high_limits = ", ".join(limits.too_high(self.settings))
+        except (Failure, OSError) as error:
+            self.note("settings", str(error))
 
     def tend_replica(self, state: dict[str, Any]) -> None:
         self.lowering_deadline = time.monotonic() + limits.RESTART_WINDOW
@@ -373,7 +387,7 @@ class Member:
 
     def why_not_lowered(self) -> str:
         """The cause would exceed the length of a check's message."""
-        return f"cannot lower {self.high_limits}: fix the cause in `orcactl logs`, then run `orcactl restart`" if self.high_limits else ""
+        return f"cannot lower {self.high_limits}: fix the cause shown by `orcactl logs`, then run `orcactl restart`" if self.high_limits else ""
 
     def answer(self, path: str) -> tuple[int, str]:
         if path == "/facts":
