@@ -1,6 +1,6 @@
 /* Chooses which images, containers and volumes of a node are removed.
  *
- * Removed is what this cluster has used on the node, and what nobody uses or needs any more. Of these images, each repository keeps its
+ * Selects resources that this cluster has used on the node and that are no longer needed. Of such images, each repository keeps its
  * `keep_images` most recently used. Threads: pure functions. */
 #ifndef ORCA_AGENT_GC_GC_CHOICE_H
 #define ORCA_AGENT_GC_GC_CHOICE_H
