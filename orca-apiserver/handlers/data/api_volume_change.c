@@ -34,6 +34,13 @@ static const char *new_slot(const struct change *c, const Model__VolumeRecord *r
   return *c->to.slot || (*c->of.slot && record && record->member) ? c->to.slot : NULL;
 }
 
+static int revert(struct volume_edit *edit, const struct change *c, const Model__VolumeRecord *record, struct err *err) {
+  uint32_t copy = c->copy;
+  if (member_revert_check(edit->cache, record, &copy, err) < 0)
+    return -1;
+  return volume_begin_revert(edit, record, c->operation, copy, err);
+}
+
 static int apply(struct volume_edit *edit, const struct change *c, const Model__VolumeRecord *record, struct err *err) {
   switch (c->verb) {
   case MOVE:
@@ -41,9 +48,7 @@ static int apply(struct volume_edit *edit, const struct change *c, const Model__
   case RESET:
     return volume_begin_reset(edit, record, c->operation, c->node, err);
   case REVERT:
-    if (member_revert_check(edit->cache, record, err) < 0)
-      return -1;
-    return volume_begin_revert(edit, record, c->operation, c->copy, err);
+    return revert(edit, c, record, err);
   case FAILOVER:
     return volume_begin_failover(edit, record, c->operation, c->allow_empty, err);
   case RENAME:

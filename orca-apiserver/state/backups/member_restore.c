@@ -42,18 +42,42 @@ int member_restore_check(const struct api_cache *cache, Model__Backup *backup, s
   return 0;
 }
 
-int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord *volume, struct err *err) {
+static int choose_undo_copy(const Model__VolumeRecord *volume, uint32_t round, uint32_t *ret, struct err *err) {
+  const char *remedy = "to activate other data, specify a copy number from `orcactl volume inspect`";
+  const Model__VolumeCopy *previous = copy_before_round(volume, round);
+  if (previous && previous == volume_current(volume))
+    return err_set(err, ERR_CONFLICT, "member %u is already reverted: %s", volume->member, remedy);
+  if (!previous || previous->role != MODEL__COPY_ROLE__COPY_OLD)
+    return err_set(err, ERR_CONFLICT, "member %u has no old copy from the service's last restore or reset: %s", volume->member, remedy);
+
+  *ret = previous->number;
+  return 0;
+}
+
+int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord *volume, uint32_t *copy, struct err *err) {
   if (!volume || !volume->member || !volume_is_reachable(cache, volume))
     return 0;
 
   const Model__Service *service = replicated_postgres_of(cache, volume);
-  if (!service || service->stopped)
+  if (!service)
     return 0;
 
-  return err_set(
-      err, ERR_CONFLICT,
-      "the other members would overwrite the reverted data: run `orcactl stop %s/%s` first. To undo a restore, revert the volume of every member",
-      service->project, service->name);
+  if (!service->stopped)
+    return err_set(err, ERR_CONFLICT,
+                   "the other members would overwrite the reverted data: run `orcactl stop %s/%s` first. To undo a restore, revert the volume of "
+                   "every member",
+                   service->project, service->name);
+
+  struct restore_round round = latest_restore_round(cache, service, volume->name);
+  if (round.is_open_restore && volume->restore_round != round.number)
+    return err_set(err, ERR_CONFLICT,
+                   "the restore did not change member %u, so it needs no revert. To activate older data anyway, run `orcactl volume reset` "
+                   "first, then revert to a copy number",
+                   volume->member);
+
+  if (*copy || !round.number)
+    return 0;
+  return choose_undo_copy(volume, round.number, copy, err);
 }
 
 static bool has_pending_restore(const struct api_cache *cache, const Model__Operation *operation, const Model__Service *service) {
@@ -80,10 +104,20 @@ int member_start_check(const struct api_cache *cache, const Model__Service *stop
   return 0;
 }
 
+static char *partial_revert_warning(const struct api_cache *cache, const Model__Service *stopped) {
+  uint32_t member = member_missed_by_revert(cache, stopped);
+  if (!member)
+    return NULL;
+
+  return xasprintf("member %u was not reverted with the others, so its data can undo the revert: run `orcactl stop` for the service and "
+                   "`orcactl volume revert` for the remaining members",
+                   member);
+}
+
 char *member_start_warning(const struct api_cache *cache, const Model__Service *stopped) {
   uint32_t member = member_missed_by_restore(cache, stopped);
   if (!member)
-    return NULL;
+    return partial_revert_warning(cache, stopped);
 
   return xasprintf("member %u was not restored with the others, so its data undoes the restore: run `orcactl stop` and `orcactl backup restore` "
                    "for the service, and `orcactl volume reset` for any member without a backup",

@@ -6,9 +6,22 @@
 
 /* Returns the PostgreSQL service with several members that uses this member volume, or NULL. A running service takes precedence. */
 const Model__Service *replicated_postgres_of(const struct api_cache *cache, const Model__VolumeRecord *volume);
-/* Updates `replaced_before_instance` and `never_ran` before an operation replaces the volume's content. */
+/* Records a restore, reset or revert of a stopped member, before the operation replaces the volume's content. */
 void stopped_member_record_switch(const struct api_cache *cache, Model__VolumeRecord *volume, bool is_restore_or_reset);
 /* If some members were restored since the service stopped, returns one that was neither restored nor reset. Otherwise returns 0. */
 uint32_t member_missed_by_restore(const struct api_cache *cache, const Model__Service *service);
+/* If some members were reverted to their data from before the latest round since the service stopped, returns one that was not. Otherwise 0. */
+uint32_t member_missed_by_revert(const struct api_cache *cache, const Model__Service *service);
+
+/* A round consists of all restores and resets of members during one stop. */
+struct restore_round {
+  uint32_t number;      /* 0: there has been none */
+  bool is_open;         /* the service has not started since */
+  bool is_open_restore; /* it is open, and not only resets */
+};
+
+struct restore_round latest_restore_round(const struct api_cache *cache, const Model__Service *service, const char *name);
+/* Returns the copy that the round replaced, in any role, or NULL. */
+const Model__VolumeCopy *copy_before_round(const Model__VolumeRecord *volume, uint32_t round);
 
 #endif

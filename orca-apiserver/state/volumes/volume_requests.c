@@ -373,20 +373,13 @@ int volume_begin_member_reset(struct volume_edit *edit, const Model__ServiceSpec
   return 0;
 }
 
-/* A repeated restore replaces some members twice, but its undo must give every member the data that ran last. */
-static bool has_newer_data(const Model__VolumeCopy *copy, const Model__VolumeCopy *other) {
-  if (copy->never_ran != other->never_ran)
-    return other->never_ran;
-  return copy->since_ms >= other->since_ms;
-}
-
 /* replaced_by NULL: whatever replaced it. */
 static const Model__VolumeCopy *newest_old_copy(const Model__VolumeRecord *record, const char *replaced_by) {
   const Model__VolumeCopy *newest = NULL;
   for (size_t i = 0; record && i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     if (copy->role == MODEL__COPY_ROLE__COPY_OLD && (!replaced_by || strcmp(PB_STR(copy->replaced_by), replaced_by) == 0) &&
-        (!newest || has_newer_data(copy, newest)))
+        (!newest || copy->since_ms >= newest->since_ms))
       newest = copy;
   }
   return newest;
@@ -578,6 +571,8 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
   PB_SET(to, reset_ms, record->reset_ms);
   PB_SET(to, replaced_ms, record->replaced_ms);
   PB_SET(to, replaced_before_instance, 0);
+  PB_SET(to, reverted_before_instance, 0);
+  PB_SET(to, restore_round, record->restore_round);
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     Model__VolumeCopy *moved = volume_add_copy(edit, to, PB_STR(copy->node), copy->name, copy->role, copy->origin);
@@ -586,7 +581,7 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
     moved->moment_ms = copy->moment_ms;
     moved->has_expires_ms = copy->has_expires_ms;
     moved->expires_ms = copy->expires_ms;
-    PB_SET(moved, never_ran, copy->never_ran);
+    PB_SET(moved, before_round, copy->before_round);
     PB_SET(moved, content_only, copy->content_only);
     if (copy->snapshot && strcmp(project, record->project) == 0)
       moved->snapshot = api_copy_or_new(copy->snapshot, &model__snapshot_part__descriptor);

@@ -194,6 +194,44 @@ def test_a_partial_restore_is_reported_and_its_repetition_can_be_undone(database
     assert databases.sql("select id from orders", "plain") == "9"
 
 
+def test_undoing_a_partial_restore_does_not_activate_older_copies_of_the_other_members(databases):
+    def assert_refused(number):
+        for copy in ("", "2"):  # the web UI always specifies a copy
+            assert f"did not change member {number}" in databases.ctl(f"volume revert shop/plain-data-17@{number} {copy} --yes 2>&1; test $? = 1")
+
+    second = next(one["id"] for one in backups(databases, "plain") if one["member"] == 2 and one["newest"])
+    databases.sql("update orders set id = 10", "plain")
+    databases.ctl("stop shop/plain 2>&1")
+    databases.ctl(f"backup restore {second} --yes 2>&1")
+
+    assert_refused(1)
+    databases.ctl("volume revert shop/plain-data-17@2 --yes 2>&1")
+    assert_refused(3)
+
+    assert "warning" not in databases.ctl("start shop/plain 2>&1")
+    databases.wait_until_well("plain")
+    assert databases.sql("select id from orders", "plain") == "10"
+
+
+def test_an_interrupted_undo_returns_every_member_to_the_data_from_before_the_restore(databases):
+    for command in ("stop", "backup restore --yes", "start"):
+        databases.ctl(f"{command} shop/plain 2>&1")
+    databases.wait_until_well("plain")
+    databases.ctl("volume reset shop/plain-data-17@2 --yes 2>&1")  # its newest old copy now has the restored data
+    databases.wait_until_well("plain")
+
+    databases.ctl("stop shop/plain 2>&1")
+    databases.ctl("volume revert shop/plain-data-17@1 --yes 2>&1")
+    assert "member 2 was not reverted" in databases.ctl("restart shop/plain 2>&1; test $? = 1")
+    assert "already reverted" in databases.ctl("volume revert shop/plain-data-17@1 --yes 2>&1; test $? = 1")
+
+    for number in (2, 3):
+        databases.ctl(f"volume revert shop/plain-data-17@{number} --yes 2>&1")
+    assert "warning" not in databases.ctl("start shop/plain 2>&1")
+    databases.wait_until_well("plain")
+    assert databases.sql("select id from orders", "plain") == "10"
+
+
 def drop_and_restore(databases):
     databases.sql("drop table orders", "plain")
     databases.ctl("stop shop/plain 2>&1")
