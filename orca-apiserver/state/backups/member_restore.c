@@ -9,6 +9,8 @@
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/stopped_members.h"
 
+#define OTHER_COPY_REMEDY "to activate other data, specify a copy number from `orcactl volume inspect`"
+
 static bool has_several_members(const Model__Service *service, const Model__ServiceSpec *spec) {
   return spec && spec->identity && service->replicas >= 2;
 }
@@ -43,15 +45,29 @@ int member_restore_check(const struct api_cache *cache, Model__Backup *backup, s
 }
 
 static int choose_undo_copy(const Model__VolumeRecord *volume, uint32_t round, uint32_t *ret, struct err *err) {
-  const char *remedy = "to activate other data, specify a copy number from `orcactl volume inspect`";
   const Model__VolumeCopy *previous = copy_before_round(volume, round);
   if (previous && previous == volume_current(volume))
-    return err_set(err, ERR_CONFLICT, "member %u is already reverted: %s", volume->member, remedy);
+    return err_set(err, ERR_CONFLICT, "member %u is already reverted: " OTHER_COPY_REMEDY, volume->member);
   if (!previous || previous->role != MODEL__COPY_ROLE__COPY_OLD)
-    return err_set(err, ERR_CONFLICT, "member %u has no old copy from the service's last restore or reset: %s", volume->member, remedy);
+    return err_set(err, ERR_CONFLICT, "member %u has no old copy from the service's last restore or reset: " OTHER_COPY_REMEDY, volume->member);
 
   *ret = previous->number;
   return 0;
+}
+
+/* Members that the round skipped do not count, because their restore may have failed within it. */
+static bool has_failed_restore_after(const struct api_cache *cache, const Model__Service *service, const char *name, uint32_t round) {
+  struct api_records all = api_records_of(cache, API_BACKUPS, service->project, service->name);
+
+  for (const Model__Backup *backup; (backup = api_next(&all));) {
+    if (!backup->restore || backup->restore->to || !*PB_STR(backup->restore->error))
+      continue;
+
+    const Model__VolumeRecord *volume = volume_get(cache, service->project, name, backup_restore_slot(cache, backup), NULL);
+    if (volume && volume->restore_round == round && volume->replaced_ms < backup->restore->requested_ms)
+      return true;
+  }
+  return false;
 }
 
 int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord *volume, uint32_t *copy, struct err *err) {
@@ -71,13 +87,16 @@ int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord
   struct restore_round round = latest_restore_round(cache, service, volume->name);
   if (round.is_open_restore && volume->restore_round != round.number)
     return err_set(err, ERR_CONFLICT,
-                   "the restore did not change member %u, so it needs no revert. To activate older data anyway, run `orcactl volume reset` "
-                   "first, then revert to a copy number",
+                   "the last restore or reset did not change member %u, so it needs no revert. To activate older data anyway, run "
+                   "`orcactl volume reset` first, then revert to a copy number",
                    volume->member);
 
-  if (*copy || !round.number)
+  if (*copy)
     return 0;
-  return choose_undo_copy(volume, round.number, copy, err);
+
+  if (!round.is_open && has_failed_restore_after(cache, service, volume->name, round.number))
+    return err_set(err, ERR_CONFLICT, "the last restore ended before it changed any member, so there is nothing to undo: " OTHER_COPY_REMEDY);
+  return round.number ? choose_undo_copy(volume, round.number, copy, err) : 0;
 }
 
 static bool has_pending_restore(const struct api_cache *cache, const Model__Operation *operation, const Model__Service *service) {
@@ -110,7 +129,7 @@ static char *partial_revert_warning(const struct api_cache *cache, const Model__
     return NULL;
 
   return xasprintf("member %u was not reverted with the others, so its data can undo the revert: run `orcactl stop` for the service and "
-                   "`orcactl volume revert` for the remaining members",
+                   "`orcactl volume revert` for the remaining members, then `orcactl volume reset` for any member without an old copy",
                    member);
 }
 

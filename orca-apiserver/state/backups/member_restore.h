@@ -13,7 +13,7 @@ int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord
 
 /* Refuses to start a service while an operation restores its members. */
 int member_start_check(const struct api_cache *cache, const Model__Service *stopped, struct err *err);
-/* Returns a warning if only some members of a PostgreSQL cluster were restored, or NULL. The caller frees it. */
+/* Returns a warning if only some members of a PostgreSQL cluster were restored or reverted, or NULL. The caller frees it. */
 char *member_start_warning(const struct api_cache *cache, const Model__Service *stopped);
 /* For requests other than `start`, such as a deploy: the warning is an error too. changed: the service after the change; may be NULL. */
 int member_implicit_start_check(const struct api_cache *cache, const Model__Service *changed, struct err *err);

@@ -47,6 +47,7 @@ struct restore_round latest_restore_round(const struct api_cache *cache, const M
       latest.number = volume->restore_round;
     latest.is_open |= was_replaced_at(volume, mark);
     latest.is_open_restore |= was_replaced_at(volume, mark) && !volume->reset_ms;
+    latest.has_revert |= was_reverted_at(volume, mark);
   }
   return latest;
 }
@@ -58,27 +59,30 @@ const Model__VolumeCopy *copy_before_round(const Model__VolumeRecord *volume, ui
   return NULL;
 }
 
-/* Only a member's first replacement in a round replaces data that has run. */
-static void join_round(Model__VolumeRecord *volume, struct restore_round latest) {
-  uint32_t round = latest.is_open ? latest.number : latest.number + 1;
+/* After an earlier replacement or revert during this stop, the current copy is not the one that ran last. */
+static void join_round(Model__VolumeRecord *volume, uint32_t round, uint64_t mark) {
   Model__VolumeCopy *replaced = PB_BORROW(volume_current(volume));
-  if (replaced && volume->restore_round != round)
+  if (replaced && volume->restore_round != round && !was_reverted_at(volume, mark))
     PB_SET(replaced, before_round, round);
+
   PB_SET(volume, restore_round, round);
+  PB_SET(volume, replaced_before_instance, mark);
+  PB_SET(volume, reverted_before_instance, 0);
 }
 
-void stopped_member_record_switch(const struct api_cache *cache, Model__VolumeRecord *volume, bool is_restore_or_reset) {
+void stopped_member_record_switch(const struct api_cache *cache, Model__VolumeRecord *volume, bool is_restore, bool is_reset) {
   const Model__Service *service = replicated_postgres_of(cache, volume);
   uint64_t mark = stop_mark(cache, service);
   if (!service || !mark)
     return;
 
-  PB_SET(volume, reverted_before_instance, is_restore_or_reset ? 0 : mark);
-  if (!is_restore_or_reset)
-    return;
-
-  join_round(volume, latest_restore_round(cache, service, volume->name));
-  PB_SET(volume, replaced_before_instance, mark);
+  /* During an undo, a reset stands in for the revert of a member that has no old copy. */
+  struct restore_round latest = latest_restore_round(cache, service, volume->name);
+  bool is_undoing = latest.has_revert && !latest.is_open;
+  if (is_restore || (is_reset && !is_undoing))
+    join_round(volume, latest.is_open ? latest.number : latest.number + 1, mark);
+  else
+    PB_SET(volume, reverted_before_instance, mark);
 }
 
 static uint32_t find_unrestored(const struct api_cache *cache, const Model__Service *service, const char *name) {
@@ -100,23 +104,33 @@ static uint32_t find_unrestored(const struct api_cache *cache, const Model__Serv
 }
 
 static uint32_t find_unreverted(const struct api_cache *cache, const Model__Service *service, const char *name) {
-  uint32_t round = latest_restore_round(cache, service, name).number, missed = 0;
+  struct restore_round round = latest_restore_round(cache, service, name);
   uint64_t mark = stop_mark(cache, service);
-  bool any_reverted = false;
+  uint32_t missed = 0, missed_with_later_data = 0;
+  bool any_undone = false, any_other_data = false;
 
-  for (uint32_t member = 1; round && member <= service->replicas; member++) {
+  for (uint32_t member = service->replicas; member >= 1; member--) {
     const Model__VolumeRecord *volume = volume_of_member(cache, service->project, name, member);
-    if (!volume || !volume_is_reachable(cache, volume) || volume->restore_round != round)
+    const Model__VolumeCopy *current = volume && volume_is_reachable(cache, volume) ? volume_current(volume) : NULL;
+    if (!current)
       continue;
 
-    const Model__VolumeCopy *previous = copy_before_round(volume, round);
-    bool is_empty = was_replaced_at(volume, mark) && volume->reset_ms;
-    if (previous && previous == volume_current(volume))
-      any_reverted |= was_reverted_at(volume, mark);
-    else if (!is_empty && !missed)
+    bool is_undone = current == copy_before_round(volume, round.number);
+    if (was_reverted_at(volume, mark)) {
+      if (current->from_rollback)
+        return 0;
+      any_undone |= is_undone;
+      any_other_data |= !is_undone && !volume->reset_ms;
+    } else if (!was_replaced_at(volume, mark)) {
       missed = member;
+      if (!is_undone && !round.is_open)
+        missed_with_later_data = member;
+    }
   }
-  return any_reverted ? missed : 0;
+
+  if (any_other_data)
+    return missed;
+  return any_undone ? missed_with_later_data : 0;
 }
 
 typedef uint32_t find_member_fn(const struct api_cache *cache, const Model__Service *service, const char *name);

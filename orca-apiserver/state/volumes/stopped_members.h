@@ -7,17 +7,18 @@
 /* Returns the PostgreSQL service with several members that uses this member volume, or NULL. A running service takes precedence. */
 const Model__Service *replicated_postgres_of(const struct api_cache *cache, const Model__VolumeRecord *volume);
 /* Records a restore, reset or revert of a stopped member, before the operation replaces the volume's content. */
-void stopped_member_record_switch(const struct api_cache *cache, Model__VolumeRecord *volume, bool is_restore_or_reset);
+void stopped_member_record_switch(const struct api_cache *cache, Model__VolumeRecord *volume, bool is_restore, bool is_reset);
 /* If some members were restored since the service stopped, returns one that was neither restored nor reset. Otherwise returns 0. */
 uint32_t member_missed_by_restore(const struct api_cache *cache, const Model__Service *service);
-/* If some members were reverted to their data from before the latest round since the service stopped, returns one that was not. Otherwise 0. */
+/* If some members were reverted since the service stopped, returns an unchanged one with different data. Otherwise returns 0. */
 uint32_t member_missed_by_revert(const struct api_cache *cache, const Model__Service *service);
 
 /* A round consists of all restores and resets of members during one stop. */
 struct restore_round {
   uint32_t number;      /* 0: there has been none */
   bool is_open;         /* the service has not started since */
-  bool is_open_restore; /* it is open, and not only resets */
+  bool is_open_restore; /* the open round includes a restore */
+  bool has_revert;      /* a member was reverted during the current stop */
 };
 
 struct restore_round latest_restore_round(const struct api_cache *cache, const Model__Service *service, const char *name);

@@ -156,7 +156,7 @@ static void record_replacement(const struct api_cache *cache, Model__VolumeRecor
   if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE || is_failover(record))
     return;
 
-  stopped_member_record_switch(cache, record, op->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE || is_reset(record));
+  stopped_member_record_switch(cache, record, op->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, is_reset(record));
   if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_ROLLBACK) {
     const Model__VolumeCopy *snapshot = volume_copy(record, op->source);
     if (!snapshot || snapshot->moment_ms < record->reset_ms)

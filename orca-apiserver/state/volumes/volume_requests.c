@@ -573,6 +573,8 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
   PB_SET(to, replaced_before_instance, 0);
   PB_SET(to, reverted_before_instance, 0);
   PB_SET(to, restore_round, record->restore_round);
+  for (size_t i = 0; i < to->n_copies; i++)
+    PB_SET(to->copies[i], before_round, 0);
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     Model__VolumeCopy *moved = volume_add_copy(edit, to, PB_STR(copy->node), copy->name, copy->role, copy->origin);

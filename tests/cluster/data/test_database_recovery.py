@@ -225,8 +225,22 @@ def test_an_interrupted_undo_returns_every_member_to_the_data_from_before_the_re
     assert "member 2 was not reverted" in databases.ctl("restart shop/plain 2>&1; test $? = 1")
     assert "already reverted" in databases.ctl("volume revert shop/plain-data-17@1 --yes 2>&1; test $? = 1")
 
-    for number in (2, 3):
-        databases.ctl(f"volume revert shop/plain-data-17@{number} --yes 2>&1")
+    databases.ctl("volume reset shop/plain-data-17@3 --yes 2>&1")  # as for a member without an old copy
+    databases.ctl("volume revert shop/plain-data-17@2 --yes 2>&1")
+    assert "warning" not in databases.ctl("start shop/plain 2>&1")
+    databases.wait_until_well("plain")
+    assert databases.sql("select id from orders", "plain") == "10"
+
+
+def test_a_failed_restore_has_nothing_to_undo(databases):
+    databases.ctl("stop shop/plain 2>&1")
+    databases.first.sh("mv /mnt/archive/restic /mnt/archive/restic-away")
+    try:
+        databases.ctl("backup restore shop/plain --yes 2>&1; test $? != 0")
+    finally:
+        databases.first.sh("rm -rf /mnt/archive/restic && mv /mnt/archive/restic-away /mnt/archive/restic")
+
+    assert "nothing to undo" in databases.ctl("volume revert shop/plain-data-17@1 --yes 2>&1; test $? = 1")
     assert "warning" not in databases.ctl("start shop/plain 2>&1")
     databases.wait_until_well("plain")
     assert databases.sql("select id from orders", "plain") == "10"
