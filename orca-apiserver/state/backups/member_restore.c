@@ -129,7 +129,8 @@ static char *partial_revert_warning(const struct api_cache *cache, const Model__
     return NULL;
 
   return xasprintf("member %u was not reverted with the others, so its data can undo the revert: run `orcactl stop` for the service and "
-                   "`orcactl volume revert` for the remaining members, then `orcactl volume reset` for any member without an old copy",
+                   "`orcactl volume revert` for the remaining members (with a copy number, if you specified one), then "
+                   "`orcactl volume reset` for any member without an old copy",
                    member);
 }
 

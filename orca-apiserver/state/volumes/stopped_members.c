@@ -72,12 +72,17 @@ static void join_round(Model__VolumeRecord *volume, uint32_t round, uint64_t mar
 
 void stopped_member_record_switch(const struct api_cache *cache, Model__VolumeRecord *volume, bool is_restore, bool is_reset) {
   const Model__Service *service = replicated_postgres_of(cache, volume);
-  uint64_t mark = stop_mark(cache, service);
-  if (!service || !mark)
+  if (!service)
     return;
 
-  /* During an undo, a reset stands in for the revert of a member that has no old copy. */
+  uint64_t mark = stop_mark(cache, service);
   struct restore_round latest = latest_restore_round(cache, service, volume->name);
+  if (!mark) {
+    PB_SET(volume, restore_round, latest.number); /* it gets that round's data from the running members */
+    return;
+  }
+
+  /* During an undo, a reset replaces the revert of a member that has no old copy. */
   bool is_undoing = latest.has_revert && !latest.is_open;
   if (is_restore || (is_reset && !is_undoing))
     join_round(volume, latest.is_open ? latest.number : latest.number + 1, mark);
@@ -123,7 +128,7 @@ static uint32_t find_unreverted(const struct api_cache *cache, const Model__Serv
       any_other_data |= !is_undone && !volume->reset_ms;
     } else if (!was_replaced_at(volume, mark)) {
       missed = member;
-      if (!is_undone && !round.is_open)
+      if (!is_undone && volume->restore_round == round.number)
         missed_with_later_data = member;
     }
   }

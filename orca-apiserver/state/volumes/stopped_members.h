@@ -6,7 +6,7 @@
 
 /* Returns the PostgreSQL service with several members that uses this member volume, or NULL. A running service takes precedence. */
 const Model__Service *replicated_postgres_of(const struct api_cache *cache, const Model__VolumeRecord *volume);
-/* Records a restore, reset or revert of a stopped member, before the operation replaces the volume's content. */
+/* Records a restore, reset or revert of a member, before the operation replaces the volume's content. */
 void stopped_member_record_switch(const struct api_cache *cache, Model__VolumeRecord *volume, bool is_restore, bool is_reset);
 /* If some members were restored since the service stopped, returns one that was neither restored nor reset. Otherwise returns 0. */
 uint32_t member_missed_by_restore(const struct api_cache *cache, const Model__Service *service);

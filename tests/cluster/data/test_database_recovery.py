@@ -213,6 +213,21 @@ def test_undoing_a_partial_restore_does_not_activate_older_copies_of_the_other_m
     assert databases.sql("select id from orders", "plain") == "10"
 
 
+def test_a_skipped_member_needs_no_revert_after_a_start(databases):
+    second = next(one["id"] for one in backups(databases, "plain") if one["member"] == 2 and one["newest"])
+    databases.ctl("stop shop/plain 2>&1")
+    databases.ctl(f"backup restore {second} --yes 2>&1")
+    assert "member 1 was not restored" in databases.ctl("start shop/plain 2>&1")
+    wait_for(lambda: databases.ctl("db shell shop/plain -- -XqAt -c 'select id from orders'", check=False) == "10", 240, every=2,
+             message="the skipped members serve their data")
+
+    databases.ctl("stop shop/plain 2>&1")
+    databases.ctl("volume revert shop/plain-data-17@2 --yes 2>&1")
+    assert "warning" not in databases.ctl("start shop/plain 2>&1")
+    databases.wait_until_well("plain")
+    assert databases.sql("select id from orders", "plain") == "10"
+
+
 def test_an_interrupted_undo_returns_every_member_to_the_data_from_before_the_restore(databases):
     for command in ("stop", "backup restore --yes", "start"):
         databases.ctl(f"{command} shop/plain 2>&1")
