@@ -213,16 +213,27 @@ def test_undoing_a_partial_restore_does_not_activate_older_copies_of_the_other_m
     assert databases.sql("select id from orders", "plain") == "10"
 
 
-def test_a_skipped_member_needs_no_revert_after_a_start(databases):
-    second = next(one["id"] for one in backups(databases, "plain") if one["member"] == 2 and one["newest"])
+def has_replica_data(databases, member):
+    copies = json.loads(databases.ctl(f"volume inspect shop/plain-data-17@{member} -o json"))["copies"]
+    copy = next(one for one in copies if one["role"] == "current")
+    return bool(databases.nodes[copy["node"]].sh("find $(docker volume inspect -f '{{.Mountpoint}}' %s) -name standby.signal" % copy["docker_name"]))
+
+
+def test_a_skipped_replica_rejoins_when_a_stalled_restore_is_undone(databases):
+    databases.sql("update orders set id = 10", "plain")
     databases.ctl("stop shop/plain 2>&1")
-    databases.ctl(f"backup restore {second} --yes 2>&1")
-    assert "member 1 was not restored" in databases.ctl("start shop/plain 2>&1")
-    wait_for(lambda: databases.ctl("db shell shop/plain -- -XqAt -c 'select id from orders'", check=False) == "10", 240, every=2,
-             message="the skipped members serve their data")
+    wait_for(lambda: not json.loads(databases.ctl("inspect shop/plain -o json"))["instances"], 120, every=1, message="all members have stopped")
+    skipped = next(member for member in (1, 2, 3) if has_replica_data(databases, member))
+    restored = [one for one in backups(databases, "plain") if one["member"] != skipped and one["newest"]]
+
+    for backup in restored:
+        databases.ctl(f"backup restore {backup['id']} --yes 2>&1")
+    assert f"member {skipped} was not restored" in databases.ctl("start shop/plain 2>&1")
+    wait_for(lambda: "etcd has lost its data" in databases.ctl("db status shop/plain 2>&1", check=False), 240, every=2, message="the members wait")
 
     databases.ctl("stop shop/plain 2>&1")
-    databases.ctl("volume revert shop/plain-data-17@2 --yes 2>&1")
+    for backup in restored:
+        databases.ctl(f"volume revert shop/plain-data-17@{backup['member']} --yes 2>&1")
     assert "warning" not in databases.ctl("start shop/plain 2>&1")
     databases.wait_until_well("plain")
     assert databases.sql("select id from orders", "plain") == "10"

@@ -105,6 +105,8 @@ def test_a_member_that_missed_a_restore_keeps_its_data():
     assert was_left_behind(Facts("db-3", joined, "primary"), "old")
 
     assert not was_left_behind(Facts("db-3", joined, "standby"), "new")
+    assert not was_left_behind(Facts("db-3", joined, "standby"), "new\nfounded")
+    assert was_left_behind(Facts("db-3", joined, "standby"), "old\nfounded")
     assert not was_left_behind(Facts("db-3", joined, "standby"), "")
     assert not was_left_behind(Facts("db-3", joined), "old")
     assert not was_left_behind(Facts("db-1", EtcdState("1", "new", joined.founders), "primary"), "old")

@@ -84,9 +84,9 @@ def etcd_can_be_copied(peers: Peers) -> bool:
 
 def was_left_behind(me: Facts, data_token: str) -> bool:
     """Whether the others have continued from other data, because this member was absent or its volume was reverted. Patroni would overwrite it.
-    data_token: of the etcd cluster in which the data last ran; empty if that is unknown."""
+    data_token: of the etcd cluster in which the data last ran, then one line for each cluster that the member has founded since. Empty: unknown."""
     is_founder = me.etcd.founders.get(me.name) == me.etcd.nonce
-    return me.data != "none" and not is_founder and data_token not in ("", me.etcd.token)
+    return me.data != "none" and not is_founder and bool(data_token) and me.etcd.token not in data_token.split()
 
 
 def plan_unknown_database(me: Facts, peers: Peers, is_first: bool, was_rolled_back: bool = False) -> Plan:

@@ -16,7 +16,7 @@ from .settings import DATA, MEMBER_PORT, RUN, SOCKETS, VOLUME, Failure, Settings
 from .tools import request, say, write
 
 ACCEPTED = RUN / "accepted"
-DATA_TOKEN = VOLUME / "data-token"  # of the etcd cluster in which the data last ran
+DATA_TOKEN = VOLUME / "data-token"  # see guards.was_left_behind()
 READY_SINCE = VOLUME / "ready-since"  # when the member became ready, and the token of its etcd cluster
 DIVERGED = "this member's data has diverged from the other members after a restore or revert"
 ETCD_CRASHES = 5  # in a row, after which its data counts as damaged
@@ -148,7 +148,9 @@ class Member:
                 raise Failure(f"{DIVERGED}: restarting, since Patroni would overwrite it")
 
         if plan.action == "found":
-            write(DATA_TOKEN, etcd.token_of(plan.founders))
+            # Until Patroni starts, the data can still return to its previous cluster, for example if a partial restore is undone.
+            previous = [] if self.patroni_process or rollback.PENDING.exists() else data_token().split()
+            write(DATA_TOKEN, "\n".join(dict.fromkeys([*previous, etcd.token_of(plan.founders)])))
         try:
             process = self.etcd.found(plan.founders) if plan.action == "found" else self.etcd.join(plan.through) if plan.through else None
             self.note("etcd", plan.why)
