@@ -81,7 +81,7 @@ int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord
   if (!service->stopped)
     return err_set(err, ERR_CONFLICT,
                    "the other members would overwrite the reverted data: run `orcactl stop %s/%s` first. To undo a restore, revert the volume of "
-                   "every member",
+                   "every restored member",
                    service->project, service->name);
 
   struct restore_round round = latest_restore_round(cache, service, volume->name);
@@ -94,8 +94,10 @@ int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord
   if (*copy)
     return 0;
 
+  if (member_was_reset_during_undo(cache, service, volume))
+    return err_set(err, ERR_CONFLICT, "member %u was reset after a revert, so it has no default copy: " OTHER_COPY_REMEDY, volume->member);
   if (!round.is_open && has_failed_restore_after(cache, service, volume->name, round.number))
-    return err_set(err, ERR_CONFLICT, "the last restore ended before it changed any member, so there is nothing to undo: " OTHER_COPY_REMEDY);
+    return err_set(err, ERR_CONFLICT, "the last restore failed before it changed any member, so it has nothing to undo: " OTHER_COPY_REMEDY);
   return round.number ? choose_undo_copy(volume, round.number, copy, err) : 0;
 }
 

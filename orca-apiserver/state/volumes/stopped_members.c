@@ -78,7 +78,7 @@ void stopped_member_record_switch(const struct api_cache *cache, Model__VolumeRe
   uint64_t mark = stop_mark(cache, service);
   struct restore_round latest = latest_restore_round(cache, service, volume->name);
   if (!mark) {
-    PB_SET(volume, restore_round, latest.number); /* it gets that round's data from the running members */
+    PB_SET(volume, restore_round, latest.number); /* the member copies the latest round's data from the others */
     return;
   }
 
@@ -88,6 +88,10 @@ void stopped_member_record_switch(const struct api_cache *cache, Model__VolumeRe
     join_round(volume, latest.is_open ? latest.number : latest.number + 1, mark);
   else
     PB_SET(volume, reverted_before_instance, mark);
+}
+
+bool member_was_reset_during_undo(const struct api_cache *cache, const Model__Service *service, const Model__VolumeRecord *volume) {
+  return volume->reset_ms && was_reverted_at(volume, stop_mark(cache, service));
 }
 
 static uint32_t find_unrestored(const struct api_cache *cache, const Model__Service *service, const char *name) {

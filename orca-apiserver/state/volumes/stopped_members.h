@@ -12,6 +12,8 @@ void stopped_member_record_switch(const struct api_cache *cache, Model__VolumeRe
 uint32_t member_missed_by_restore(const struct api_cache *cache, const Model__Service *service);
 /* If some members were reverted since the service stopped, returns an unchanged one with different data. Otherwise returns 0. */
 uint32_t member_missed_by_revert(const struct api_cache *cache, const Model__Service *service);
+/* Whether the member was reset after a revert of any member during the current stop. */
+bool member_was_reset_during_undo(const struct api_cache *cache, const Model__Service *service, const Model__VolumeRecord *volume);
 
 /* A round consists of all restores and resets of members during one stop. */
 struct restore_round {

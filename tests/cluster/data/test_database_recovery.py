@@ -252,6 +252,7 @@ def test_an_interrupted_undo_returns_every_member_to_the_data_from_before_the_re
     assert "already reverted" in databases.ctl("volume revert shop/plain-data-17@1 --yes 2>&1; test $? = 1")
 
     databases.ctl("volume reset shop/plain-data-17@3 --yes 2>&1")  # as for a member without an old copy
+    assert "no default copy" in databases.ctl("volume revert shop/plain-data-17@3 --yes 2>&1; test $? = 1")
     databases.ctl("volume revert shop/plain-data-17@2 --yes 2>&1")
     assert "warning" not in databases.ctl("start shop/plain 2>&1")
     databases.wait_until_well("plain")
