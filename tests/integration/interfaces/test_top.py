@@ -36,7 +36,9 @@ def web(c):
 def test_requests_latency_and_network_are_seen(cluster):
     cluster.deploy("shop", SPEC)
     with Loop(cluster, "web.test", pause=0.01):
-        seen = wait_for(lambda: (s := web(cluster)) and s["requests_rate"] and s["p50_ms"] and s["net_rx_rate"] and s, 20, 0.5, "rates")
+        # The first rates can include idle time before the requests began.
+        seen = wait_for(lambda: (s := web(cluster)) and (s["requests_rate"] or 0) > 5 and s["p50_ms"] and (s["net_rx_rate"] or 0) > 200 and s,
+                        20, 0.5, "rates")
         assert 5 < seen["requests_rate"] < 200 and seen["errors_rate"] == 0
         assert 0 < seen["p50_ms"] <= seen["p99_ms"] < 2000
         assert seen["net_rx_rate"] > 200 and seen["net_tx_rate"] > 200
