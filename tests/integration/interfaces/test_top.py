@@ -33,15 +33,19 @@ def web(c):
     return next(s for s in top(c)["services"] if s["service"] == "shop/web")
 
 
+def steady_rates(cluster):
+    """The first rates can include idle time before the requests began."""
+    seen = web(cluster)
+    minimums = {"requests_rate": 5, "p50_ms": 0, "net_rx_rate": 200, "net_tx_rate": 200}
+    return seen if all((seen[name] or 0) > minimum for name, minimum in minimums.items()) else None
+
+
 def test_requests_latency_and_network_are_seen(cluster):
     cluster.deploy("shop", SPEC)
     with Loop(cluster, "web.test", pause=0.01):
-        # The first rates can include idle time before the requests began.
-        seen = wait_for(lambda: (s := web(cluster)) and (s["requests_rate"] or 0) > 5 and s["p50_ms"] and (s["net_rx_rate"] or 0) > 200 and s,
-                        20, 0.5, "rates")
-        assert 5 < seen["requests_rate"] < 200 and seen["errors_rate"] == 0
+        seen = wait_for(lambda: steady_rates(cluster), 20, 0.5, "rates")
+        assert seen["requests_rate"] < 200 and seen["errors_rate"] == 0
         assert 0 < seen["p50_ms"] <= seen["p99_ms"] < 2000
-        assert seen["net_rx_rate"] > 200 and seen["net_tx_rate"] > 200
         assert seen["memory"] > 0 and seen["memory_limit"] == 128 << 20
         assert [i["id"] for i in seen["instances"]] == ["shop/web.1", "shop/web.2"]
         assert all(i["memory_limit"] == 64 << 20 and i["pids"] >= 1 for i in seen["instances"])
