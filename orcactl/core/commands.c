@@ -347,7 +347,7 @@ const struct ctl_command ctl_commands[] = {
    "orcactl volume reset shop/data", {OF_VOLUME, {"node", 0, "NODE", "node to create the empty copy on (default: the current node, if reachable)"}}},
   {"volume revert", "VOLUME [COPY]", 1, 2, cmd_volume_revert, "undo a restore, reset or move by reactivating an old copy",
    "Stops the volume's services and restarts them on the most recent old copy, or on copy number COPY. The replaced copy is kept.\n"
-   "After a restore or reset of a stopped PostgreSQL cluster, the default for its members is the copy that this operation replaced.",
+   "After a restore or reset of a stopped PostgreSQL cluster, reverting every member undoes it. After a start, the same steps redo it.",
    "orcactl volume revert shop/data", {OF_VOLUME}},
   {"volume failover", "VOLUME", 1, 1, cmd_volume_failover, "switch to a volume's standby copy after a node failure",
    "The standby copy does not include data written since the last sync. The copy on the failed node is kept, and `orcactl volume revert` can\n"

@@ -36,7 +36,7 @@ static const char *new_slot(const struct change *c, const Model__VolumeRecord *r
 
 static int revert(struct volume_edit *edit, const struct change *c, const Model__VolumeRecord *record, struct err *err) {
   uint32_t copy = c->copy;
-  if (member_revert_check(edit->cache, record, &copy, err) < 0)
+  if (member_revert_select(edit->cache, record, &copy, err) < 0)
     return -1;
   return volume_begin_revert(edit, record, c->operation, copy, err);
 }

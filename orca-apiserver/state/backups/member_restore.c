@@ -9,6 +9,7 @@
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/stopped_members.h"
 
+#define RESTORE_IN_PROGRESS "the members are still being restored: retry when the restore has finished (see `orcactl operations list`)"
 #define OTHER_COPY_REMEDY "to activate other data, specify a copy number from `orcactl volume inspect`"
 
 static bool has_several_members(const Model__Service *service, const Model__ServiceSpec *spec) {
@@ -44,33 +45,66 @@ int member_restore_check(const struct api_cache *cache, Model__Backup *backup, s
   return 0;
 }
 
-static int choose_undo_copy(const Model__VolumeRecord *volume, uint32_t round, uint32_t *ret, struct err *err) {
-  const Model__VolumeCopy *previous = copy_before_round(volume, round);
-  if (previous && previous == volume_current(volume))
+/* A revert undoes the round, or redoes it after a complete undo. Repeating an interrupted series of reverts must not mix the two. */
+static int choose_default_copy(const struct api_cache *cache, const Model__Service *service, const Model__VolumeRecord *volume, uint32_t round,
+                               uint32_t *ret, struct err *err) {
+  bool is_redo = round_was_undone_before_stop(cache, service, volume->name, round);
+  const Model__VolumeCopy *target = is_redo ? copy_for_redo(volume) : copy_before_round(volume, round);
+
+  if (member_was_reverted_during_stop(cache, service, volume))
     return err_set(err, ERR_CONFLICT, "member %u is already reverted: " OTHER_COPY_REMEDY, volume->member);
-  if (!previous || previous->role != MODEL__COPY_ROLE__COPY_OLD)
+  if (target && target == volume_current(volume))
+    return err_set(err, ERR_CONFLICT, "member %u already has the data from before the last restore or reset: " OTHER_COPY_REMEDY, volume->member);
+  if (!target || target->role != MODEL__COPY_ROLE__COPY_OLD)
     return err_set(err, ERR_CONFLICT, "member %u has no old copy from the service's last restore or reset: " OTHER_COPY_REMEDY, volume->member);
 
-  *ret = previous->number;
+  *ret = target->number;
   return 0;
 }
 
+/* Returns NULL unless the step restores a backup of this service. */
+static const Model__Backup *backup_of_step(const struct api_cache *cache, const Model__OperationStep *step, const Model__Service *service) {
+  const Model__Backup *backup = backup_by_id(cache, step->subject, NULL);
+  return backup && strcmp(backup->project, service->project) == 0 && strcmp(backup->service, service->name) == 0 ? backup : NULL;
+}
+
 /* Members that the round skipped do not count, because their restore may have failed within it. */
+static bool is_unchanged_since(const struct api_cache *cache, const Model__Backup *backup, const char *name, uint32_t round, int64_t since_ms) {
+  const Model__VolumeRecord *volume = volume_get(cache, backup->project, name, backup_restore_slot(cache, backup), NULL);
+  return volume && volume->restore_round == round && volume->replaced_ms < since_ms;
+}
+
 static bool has_failed_restore_after(const struct api_cache *cache, const Model__Service *service, const char *name, uint32_t round) {
-  struct api_records all = api_records_of(cache, API_BACKUPS, service->project, service->name);
-
-  for (const Model__Backup *backup; (backup = api_next(&all));) {
-    if (!backup->restore || backup->restore->to || !*PB_STR(backup->restore->error))
-      continue;
-
-    const Model__VolumeRecord *volume = volume_get(cache, service->project, name, backup_restore_slot(cache, backup), NULL);
-    if (volume && volume->restore_round == round && volume->replaced_ms < backup->restore->requested_ms)
+  struct api_records backups = api_records_of(cache, API_BACKUPS, service->project, service->name);
+  for (const Model__Backup *backup; (backup = api_next(&backups));) {
+    const Model__BackupUse *restore = backup->restore;
+    if (restore && !restore->to && *PB_STR(restore->error) && is_unchanged_since(cache, backup, name, round, restore->requested_ms))
       return true;
+  }
+
+  /* A step that was refused or canceled before it began leaves no error in its backup. */
+  struct api_records operations = api_records(cache, API_OPERATIONS);
+  for (const Model__Operation *operation; (operation = api_next(&operations));) {
+    for (size_t i = 0; operation_is(operation, OPERATION_RESTORE_BACKUPS) && i < operation->n_steps; i++) {
+      const Model__OperationStep *step = operation->steps[i];
+      const Model__Backup *backup = step->state == OPERATION(SUCCEEDED) ? NULL : backup_of_step(cache, step, service);
+      if (backup && is_unchanged_since(cache, backup, name, round, operation->created_ms))
+        return true;
+    }
   }
   return false;
 }
 
-int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord *volume, uint32_t *copy, struct err *err) {
+static int check_no_restore_runs(const struct api_cache *cache, const Model__Service *service, struct err *err) {
+  struct api_records all = api_records_of(cache, API_BACKUPS, service->project, service->name);
+  for (const Model__Backup *backup; (backup = api_next(&all));)
+    if (backup_use_is_open(backup->restore) && !backup->restore->to)
+      return err_set(err, ERR_CONFLICT, RESTORE_IN_PROGRESS);
+
+  return member_start_check(cache, service, err);
+}
+
+int member_revert_select(const struct api_cache *cache, const Model__VolumeRecord *volume, uint32_t *copy, struct err *err) {
   if (!volume || !volume->member || !volume_is_reachable(cache, volume))
     return 0;
 
@@ -84,6 +118,9 @@ int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord
                    "every restored member",
                    service->project, service->name);
 
+  if (check_no_restore_runs(cache, service, err) < 0)
+    return -1;
+
   struct restore_round round = latest_restore_round(cache, service, volume->name);
   if (round.is_open_restore && volume->restore_round != round.number)
     return err_set(err, ERR_CONFLICT,
@@ -94,11 +131,11 @@ int member_revert_check(const struct api_cache *cache, const Model__VolumeRecord
   if (*copy)
     return 0;
 
-  if (member_was_reset_during_undo(cache, service, volume))
+  if (member_was_reset_during_undo(volume))
     return err_set(err, ERR_CONFLICT, "member %u was reset after a revert, so it has no default copy: " OTHER_COPY_REMEDY, volume->member);
   if (!round.is_open && has_failed_restore_after(cache, service, volume->name, round.number))
-    return err_set(err, ERR_CONFLICT, "the last restore failed before it changed any member, so it has nothing to undo: " OTHER_COPY_REMEDY);
-  return round.number ? choose_undo_copy(volume, round.number, copy, err) : 0;
+    return err_set(err, ERR_CONFLICT, "the last restore changed no member, so there is nothing to undo: " OTHER_COPY_REMEDY);
+  return round.number ? choose_default_copy(cache, service, volume, round.number, copy, err) : 0;
 }
 
 static bool has_pending_restore(const struct api_cache *cache, const Model__Operation *operation, const Model__Service *service) {
@@ -107,8 +144,7 @@ static bool has_pending_restore(const struct api_cache *cache, const Model__Oper
 
   for (size_t i = 0; i < operation->n_steps; i++) {
     const Model__OperationStep *step = operation->steps[i];
-    const Model__Backup *backup = step->state == OPERATION(RUNNING) ? backup_by_id(cache, step->subject, NULL) : NULL;
-    if (backup && strcmp(backup->project, service->project) == 0 && strcmp(backup->service, service->name) == 0)
+    if (step->state == OPERATION(RUNNING) && backup_of_step(cache, step, service))
       return true;
   }
   return false;
@@ -121,7 +157,7 @@ int member_start_check(const struct api_cache *cache, const Model__Service *stop
   struct api_records all = api_records(cache, API_OPERATIONS);
   for (const Model__Operation *operation; (operation = api_next(&all));)
     if (has_pending_restore(cache, operation, stopped))
-      return err_set(err, ERR_CONFLICT, "the members are still being restored: retry when the restore has finished (see `orcactl operations list`)");
+      return err_set(err, ERR_CONFLICT, RESTORE_IN_PROGRESS);
   return 0;
 }
 
@@ -131,7 +167,7 @@ static char *partial_revert_warning(const struct api_cache *cache, const Model__
     return NULL;
 
   return xasprintf("member %u was not reverted with the others, so its data can undo the revert: run `orcactl stop` for the service and "
-                   "`orcactl volume revert` for the remaining members (with a copy number, if you specified one), then "
+                   "`orcactl volume revert` for the remaining members (with a copy number, unless you are undoing a restore), then "
                    "`orcactl volume reset` for any member without an old copy",
                    member);
 }

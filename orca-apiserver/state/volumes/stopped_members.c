@@ -59,6 +59,18 @@ const Model__VolumeCopy *copy_before_round(const Model__VolumeRecord *volume, ui
   return NULL;
 }
 
+/* A revert sets the volume's replaced_ms and the replaced copy's since_ms to the same time. Later old copies come from moves. */
+const Model__VolumeCopy *copy_for_redo(const Model__VolumeRecord *volume) {
+  const Model__VolumeCopy *newest = NULL;
+
+  for (size_t i = 0; i < volume->n_copies; i++) {
+    const Model__VolumeCopy *copy = volume->copies[i];
+    if (copy->role == MODEL__COPY_ROLE__COPY_OLD && copy->since_ms <= volume->replaced_ms && (!newest || copy->number > newest->number))
+      newest = copy;
+  }
+  return newest && newest->since_ms == volume->replaced_ms ? newest : NULL;
+}
+
 /* After an earlier replacement or revert during this stop, the current copy is not the one that ran last. */
 static void join_round(Model__VolumeRecord *volume, uint32_t round, uint64_t mark) {
   Model__VolumeCopy *replaced = PB_BORROW(volume_current(volume));
@@ -79,6 +91,7 @@ void stopped_member_record_switch(const struct api_cache *cache, Model__VolumeRe
   struct restore_round latest = latest_restore_round(cache, service, volume->name);
   if (!mark) {
     PB_SET(volume, restore_round, latest.number); /* the member copies the latest round's data from the others */
+    PB_SET(volume, reverted_before_instance, 0);
     return;
   }
 
@@ -90,8 +103,39 @@ void stopped_member_record_switch(const struct api_cache *cache, Model__VolumeRe
     PB_SET(volume, reverted_before_instance, mark);
 }
 
-bool member_was_reset_during_undo(const struct api_cache *cache, const Model__Service *service, const Model__VolumeRecord *volume) {
-  return volume->reset_ms && was_reverted_at(volume, stop_mark(cache, service));
+void member_record_move(Model__VolumeRecord *volume, uint32_t destination) {
+  Model__VolumeCopy *from = PB_BORROW(volume_current(volume)), *to = PB_BORROW(volume_copy(volume, destination));
+  if (!from || !to || from == to || !from->before_round)
+    return;
+
+  PB_SET(to, before_round, from->before_round);
+  PB_SET(from, before_round, 0);
+}
+
+bool member_was_reset_during_undo(const Model__VolumeRecord *volume) {
+  return volume->reset_ms && volume->reverted_before_instance;
+}
+
+bool member_was_reverted_during_stop(const struct api_cache *cache, const Model__Service *service, const Model__VolumeRecord *volume) {
+  return was_reverted_at(volume, stop_mark(cache, service));
+}
+
+bool round_was_undone_before_stop(const struct api_cache *cache, const Model__Service *service, const char *name, uint32_t round) {
+  uint64_t mark = stop_mark(cache, service);
+
+  for (uint32_t member = 1; member <= service->replicas; member++) {
+    const Model__VolumeRecord *volume = volume_of_member(cache, service->project, name, member);
+    const Model__VolumeCopy *previous = volume ? copy_before_round(volume, round) : NULL;
+    if (!previous || volume->reset_ms)
+      return false;
+
+    bool is_current = previous == volume_current(volume);
+    bool was_just_replaced = !is_current && previous->since_ms == volume->replaced_ms;
+    bool was_current = was_reverted_at(volume, mark) ? was_just_replaced : is_current;
+    if (!was_current)
+      return false;
+  }
+  return true;
 }
 
 static uint32_t find_unrestored(const struct api_cache *cache, const Model__Service *service, const char *name) {

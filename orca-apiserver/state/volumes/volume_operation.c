@@ -153,8 +153,10 @@ static bool is_reset(const Model__VolumeRecord *record) {
 /* Updates `reset_ms` and `replaced_ms` before the switch. A move or failover keeps the content. */
 static void record_replacement(const struct api_cache *cache, Model__VolumeRecord *record, int64_t now_ms) {
   const Model__VolumeOperation *op = record->operation;
-  if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE || is_failover(record))
+  if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE || is_failover(record)) {
+    member_record_move(record, op->copy);
     return;
+  }
 
   stopped_member_record_switch(cache, record, op->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, is_reset(record));
   if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_ROLLBACK) {
