@@ -45,7 +45,7 @@ int member_restore_check(const struct api_cache *cache, Model__Backup *backup, s
   return 0;
 }
 
-/* A revert undoes the round, or redoes it after a complete undo. Repeating an interrupted series of reverts must not mix the two. */
+/* A revert undoes the last restore, or redoes it after a complete undo. A retry must not undo some members and redo others. */
 static int choose_default_copy(const struct api_cache *cache, const Model__Service *service, const Model__VolumeRecord *volume, uint32_t round,
                                uint32_t *ret, struct err *err) {
   bool is_redo = round_was_undone_before_stop(cache, service, volume->name, round);
@@ -68,7 +68,7 @@ static const Model__Backup *backup_of_step(const struct api_cache *cache, const 
   return backup && strcmp(backup->project, service->project) == 0 && strcmp(backup->service, service->name) == 0 ? backup : NULL;
 }
 
-/* Members that the round skipped do not count, because their restore may have failed within it. */
+/* Returns false for a member that the last restore did not change: its error may come from that partly successful restore. */
 static bool is_unchanged_since(const struct api_cache *cache, const Model__Backup *backup, const char *name, uint32_t round, int64_t since_ms) {
   const Model__VolumeRecord *volume = volume_get(cache, backup->project, name, backup_restore_slot(cache, backup), NULL);
   return volume && volume->restore_round == round && volume->replaced_ms < since_ms;

@@ -14,7 +14,7 @@ void member_record_move(Model__VolumeRecord *volume, uint32_t destination);
 uint32_t member_missed_by_restore(const struct api_cache *cache, const Model__Service *service);
 /* If some members were reverted since the service stopped, returns an unchanged one with different data. Otherwise returns 0. */
 uint32_t member_missed_by_revert(const struct api_cache *cache, const Model__Service *service);
-/* Whether the member's content comes from a reset during an undo. Such a reset belongs to no round. */
+/* Whether the member's content comes from a reset during an undo. A revert of that reset requires a copy number. */
 bool member_was_reset_during_undo(const Model__VolumeRecord *volume);
 bool member_was_reverted_during_stop(const struct api_cache *cache, const Model__Service *service, const Model__VolumeRecord *volume);
 
@@ -31,7 +31,7 @@ struct restore_round latest_restore_round(const struct api_cache *cache, const M
 const Model__VolumeCopy *copy_before_round(const Model__VolumeRecord *volume, uint32_t round);
 /* Returns the copy that the last revert replaced, or NULL if it is gone or a newer one exists. */
 const Model__VolumeCopy *copy_for_redo(const Model__VolumeRecord *volume);
-/* Whether all members had their copies from before the round when the service stopped. */
+/* Whether all members had their copies from before the restore or reset when the service stopped. */
 bool round_was_undone_before_stop(const struct api_cache *cache, const Model__Service *service, const char *name, uint32_t round);
 
 #endif
