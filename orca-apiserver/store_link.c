@@ -280,6 +280,8 @@ static void bootstrap(void *arg) {
 static void on_put(void *arg, const char *key, const uint8_t *value, size_t len, uint64_t mod) {
   struct store_link *link = arg;
   struct err err;
+
+  link->api->cache.monotonic_ms = loop_now(link->api->loop) / NS_PER_MS;
   if (api_cache_put(&link->api->cache, key, value, len, mod, &err) < 0)
     log_error("rejected an invalid stored value", "key", key, "error", err.msg);
 }

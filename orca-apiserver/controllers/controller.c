@@ -9,6 +9,10 @@ int64_t controller_now_ms(const struct controller_context *ctx) {
   return loop_wall(ctx->loop) / NS_PER_MS;
 }
 
+int64_t controller_monotonic_ms(const struct controller_context *ctx) {
+  return loop_now(ctx->loop) / NS_PER_MS;
+}
+
 bool controller_leads(const struct controller_context *ctx) {
   const Model__Leader *leader = api_record_at(ctx->cache, API_LEADER, KEY_SCHEDULER_LEADER, NULL);
   return leader && strcmp(PB_STR(leader->node), ctx->config->name) == 0;

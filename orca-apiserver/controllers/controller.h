@@ -78,6 +78,7 @@ struct controller_context { /* everything is borrowed */
 };
 
 int64_t controller_now_ms(const struct controller_context *ctx);
+int64_t controller_monotonic_ms(const struct controller_context *ctx);
 /* Whether this master does what only one may do by itself: it is that of the leading scheduler. */
 bool controller_leads(const struct controller_context *ctx);
 

@@ -1,5 +1,6 @@
 #include "orca-apiserver/state/cache.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -98,6 +99,15 @@ static struct api_object *object_new(int kind, const uint8_t *value, size_t len,
   return object;
 }
 
+static bool is_same_run_state(const Model__InstanceStatus *a, const Model__InstanceStatus *b) {
+  return a->epoch == b->epoch && a->ready == b->ready && a->ready_since_ms == b->ready_since_ms && a->ended_ms == b->ended_ms;
+}
+
+static void record_observation(const struct api_cache *cache, const struct api_object *old, struct api_object *status) {
+  bool is_unchanged = old && is_same_run_state((const void *)old->msg, (const void *)status->msg);
+  status->observed_ms = is_unchanged ? old->observed_ms : cache->monotonic_ms;
+}
+
 int api_cache_put(struct api_cache *cache, const char *key, const uint8_t *value, size_t len, uint64_t mod, struct err *err) {
   int kind = kind_of(key);
   if (kind < 0)
@@ -111,6 +121,8 @@ int api_cache_put(struct api_cache *cache, const char *key, const uint8_t *value
   struct api_object *old = *slot;
   *slot = object;
   update_index(cache, kind, key, old, object);
+  if (kind == API_INSTANCE_STATUS)
+    record_observation(cache, old, object);
   if (mod > cache->latest)
     cache->latest = mod;
   if (cache->ops && cache->ops->changed)
@@ -211,6 +223,15 @@ const Model__InstanceStatus *api_cache_instance_status(const struct api_cache *c
   char key[KEY_MAX];
   key_numbered(key, KEY_INSTANCE_STATUS, PB_STR(instance->project), PB_STR(instance->service), instance->number);
   return api_status_of_instance(message_at(cache, API_INSTANCE_STATUS, key, NULL), instance);
+}
+
+int64_t api_cache_status_observed_ms(const struct api_cache *cache, const Model__Instance *instance) {
+  char key[KEY_MAX];
+  key_numbered(key, KEY_INSTANCE_STATUS, PB_STR(instance->project), PB_STR(instance->service), instance->number);
+
+  const struct api_object *status = api_cache_object(cache, API_INSTANCE_STATUS, key);
+  assert(status);
+  return status->observed_ms;
 }
 
 const Model__Node *api_cache_node(const struct api_cache *cache, const char *name, uint64_t *mod) {

@@ -81,6 +81,7 @@ enum api_kind {
 struct api_object {
   uint64_t mod;          /* mod_revision */
   ProtobufCMessage *msg; /* NULL for history and files */
+  int64_t observed_ms;   /* see api_cache_status_observed_ms() */
   size_t size;           /* of the value as it is stored */
   size_t len;            /* length of `bytes`: history stays encoded, since it is large and seldom read */
   uint8_t bytes[];
@@ -96,6 +97,7 @@ struct api_cache {
   uint64_t revision;                       /* the cache contains all changes up to this revision */
   uint64_t latest;                         /* the revision of the newest change: `revision`, or greater while the changes of one are made */
   uint64_t refused;                        /* values that could not be decoded */
+  int64_t monotonic_ms;                    /* the owner sets it before each api_cache_put() */
   const struct api_cache_ops *ops;         /* may be NULL */
   void *arg;
 };
@@ -120,6 +122,9 @@ const Model__Instance *api_cache_instance(const struct api_cache *cache, const c
 /* NULL also when the status is from another node or epoch. */
 const Model__InstanceStatus *api_cache_instance_status(const struct api_cache *cache, const Model__Instance *instance);
 const Model__InstanceStatus *api_status_of_instance(const Model__InstanceStatus *status, const Model__Instance *instance);
+/* Returns the monotonic time at which this process saw the instance's last exit or change of readiness. The instance must have a status.
+ * Durations count from here, because the timestamps in the status come from another node's clock. */
+int64_t api_cache_status_observed_ms(const struct api_cache *cache, const Model__Instance *instance);
 const Model__Node *api_cache_node(const struct api_cache *cache, const char *name, uint64_t *mod);
 const Model__NodeStatus *api_cache_node_status(const struct api_cache *cache, const char *name);
 

@@ -118,8 +118,9 @@ static bool check_service(const struct verification *v, struct backup_run *run, 
     return finish_with_note(v, err.msg);
 
   /* A database without a probe can still crash during its recovery, or during the check. */
-  struct startup startup =
-      service_startup(cache, service, (struct startup_times){.started_ms = project->sandbox->since_ms, .now_ms = controller_now_ms(v->ctx)});
+  const struct startup_times times = {
+      .started_ms = project->sandbox->since_ms, .now_ms = controller_now_ms(v->ctx), .monotonic_ms = controller_monotonic_ms(v->ctx)};
+  struct startup startup = service_startup(cache, service, times);
   if (run->checks && startup.running) /* the load of the check can fail the readiness probe */
     startup = (struct startup){.result = STARTUP_READY, .instance = startup.running};
   if (startup.result == STARTUP_PENDING)

@@ -32,7 +32,7 @@ static void run(void *arg) {
     return;
   }
   struct storec_txn *txn = storec_txn_new();
-  deploy_round(ctx->writer, ctx->keyring, ctx->stats, &d->memory, loop_now(ctx->loop) / NS_PER_MS, txn);
+  deploy_round(ctx->writer, ctx->keyring, ctx->stats, &d->memory, controller_monotonic_ms(ctx), txn);
   if (!storec_txn_ops(txn))
     deploys_forget_old(ctx->cache, controller_now_ms(ctx), txn);
   controller_run_in(&d->controller, d->memory.followed || storec_txn_ops(txn) ? EVERY : IDLE);

@@ -13,7 +13,7 @@ struct operation_round {
   const struct api_stats *stats;
   const struct keyring *keyring;
   struct record_writer *writer;
-  int64_t now_ms;
+  int64_t now_ms, monotonic_ms;
   Model__Operation *operation; /* a copy to change */
   struct storec_txn *txn;      /* is committed together with that copy, so a new leader never repeats or misses a step */
   struct database_checks *checks;

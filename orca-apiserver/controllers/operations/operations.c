@@ -86,6 +86,7 @@ static void advance(struct operations *self, const Model__Operation *stored, str
                                         .keyring = ctx->keyring,
                                         .writer = ctx->writer,
                                         .now_ms = controller_now_ms(ctx),
+                                        .monotonic_ms = controller_monotonic_ms(ctx),
                                         .operation = operation,
                                         .txn = txn,
                                         .checks = &self->checks,

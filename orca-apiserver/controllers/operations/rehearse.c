@@ -144,7 +144,8 @@ static bool has_settled(const struct attempt *a, Model__RehearsedService *report
     return false;
   }
 
-  struct startup startup = service_startup(cache, service, (struct startup_times){.started_ms = a->operation->phase_ms, .now_ms = a->round->now_ms});
+  const struct startup_times times = {.started_ms = a->operation->phase_ms, .now_ms = a->round->now_ms, .monotonic_ms = a->round->monotonic_ms};
+  struct startup startup = service_startup(cache, service, times);
   if (startup.result == STARTUP_PENDING)
     return false;
   if (startup.result != STARTUP_READY) {
@@ -168,7 +169,7 @@ static bool has_settled(const struct attempt *a, Model__RehearsedService *report
 
   int64_t min_ready_ms = (int64_t)api_service_spec(cache, service)->deploy->min_ready_ms;
   *ret = startup.instance;
-  return !startup.instance || !status || !min_ready_ms || a->round->now_ms - status->ready_since_ms >= min_ready_ms;
+  return !startup.instance || times.monotonic_ms - api_cache_status_observed_ms(cache, startup.instance) >= min_ready_ms;
 }
 
 /* Without its agent or Docker, a node's last reported status says nothing about the container. */

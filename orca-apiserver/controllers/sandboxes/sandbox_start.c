@@ -58,8 +58,8 @@ static void watch_loader(const struct step *s, const Model__Service *service, co
   if (group.operation->phase != MODEL__VOLUME_PHASE__VOLUME_PHASE_LOAD)
     return;
 
-  struct startup loader =
-      loader_startup(s->ctx->cache, service, (struct startup_times){.started_ms = group.operation->since_ms, .now_ms = s->now_ms});
+  const struct startup_times times = {.started_ms = group.operation->since_ms, .now_ms = s->now_ms, .monotonic_ms = controller_monotonic_ms(s->ctx)};
+  struct startup loader = loader_startup(s->ctx->cache, service, times);
   if (loader.result == STARTUP_BLOCKED)
     fail_startup(s, service->name, &loader);
 }
@@ -178,8 +178,10 @@ static bool advance_service(const struct step *s, const Model__SandboxService *e
     return false;
 
   /* An operation checks the services again when it uses them. */
-  const struct startup_times times = {
-      .started_ms = release ? release->ended_ms : service->updated_ms, .now_ms = s->now_ms, .trusts_probe = s->sandbox->operation != NULL};
+  const struct startup_times times = {.started_ms = release ? release->ended_ms : service->updated_ms,
+                                      .now_ms = s->now_ms,
+                                      .monotonic_ms = controller_monotonic_ms(s->ctx),
+                                      .trusts_probe = s->sandbox->operation != NULL};
   struct startup startup = service_startup(s->ctx->cache, service, times);
   if (startup.result == STARTUP_READY)
     return await_database(s, spec, startup.instance, entry->backup || entry->from_snapshot);

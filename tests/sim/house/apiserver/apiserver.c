@@ -38,6 +38,8 @@ struct part {
 static void on_put(void *arg, const char *key, const uint8_t *value, size_t len, uint64_t mod) {
   struct api *api = arg;
   struct err err;
+
+  api->cache.monotonic_ms = loop_now(api->loop) / NS_PER_MS;
   if (api_cache_put(&api->cache, key, value, len, mod, &err) < 0)
     house_fault("%s was refused by the apiserver's cache: %s", key, err.msg);
 }

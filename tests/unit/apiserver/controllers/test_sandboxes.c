@@ -215,7 +215,7 @@ static void a_sandbox_is_hidden_and_its_name_reserved(void **state) {
 
 static enum startup_result startup_after(struct world *w, int64_t seconds) {
   const Model__Service *service = api_cache_service(&w->api.cache, "shop", "db", NULL);
-  return service_startup(&w->api.cache, service, (struct startup_times){.now_ms = seconds * 1000}).result;
+  return service_startup(&w->api.cache, service, (struct startup_times){.now_ms = seconds * 1000, .monotonic_ms = seconds * 1000}).result;
 }
 
 static void only_a_service_that_ran_can_fail(void **state) {

@@ -37,7 +37,8 @@ static void expect_after_exit(const char *services, bool is_server) {
   assert_int_equal(api_view_settled(&view, &ok), !is_server);
 
   const Model__Service *service = api_cache_service(&w->api.cache, "shop", "db", NULL);
-  assert_int_equal(service_startup(&w->api.cache, service, (struct startup_times){.now_ms = 60000}).result == STARTUP_READY, !is_server);
+  assert_int_equal(service_startup(&w->api.cache, service, (struct startup_times){.now_ms = 60000, .monotonic_ms = 60000}).result == STARTUP_READY,
+                   !is_server);
 
   assert_int_equal(deploy(w, "", services), is_server);
   assert_int_equal(deploy(w, "", services), 0);
