@@ -105,7 +105,7 @@ static bool is_same_run_state(const Model__InstanceStatus *a, const Model__Insta
 
 static void record_observation(const struct api_cache *cache, const struct api_object *old, struct api_object *status) {
   bool is_unchanged = old && is_same_run_state((const void *)old->msg, (const void *)status->msg);
-  status->observed_ms = is_unchanged ? old->observed_ms : cache->monotonic_ms;
+  status->observed = is_unchanged ? old->observed : (struct api_observation){.monotonic_ms = cache->monotonic_ms, .is_first = !old};
 }
 
 int api_cache_put(struct api_cache *cache, const char *key, const uint8_t *value, size_t len, uint64_t mod, struct err *err) {
@@ -225,13 +225,13 @@ const Model__InstanceStatus *api_cache_instance_status(const struct api_cache *c
   return api_status_of_instance(message_at(cache, API_INSTANCE_STATUS, key, NULL), instance);
 }
 
-int64_t api_cache_status_observed_ms(const struct api_cache *cache, const Model__Instance *instance) {
+struct api_observation api_cache_observation(const struct api_cache *cache, const Model__Instance *instance) {
   char key[KEY_MAX];
   key_numbered(key, KEY_INSTANCE_STATUS, PB_STR(instance->project), PB_STR(instance->service), instance->number);
 
   const struct api_object *status = api_cache_object(cache, API_INSTANCE_STATUS, key);
   assert(status);
-  return status->observed_ms;
+  return status->observed;
 }
 
 const Model__Node *api_cache_node(const struct api_cache *cache, const char *name, uint64_t *mod) {

@@ -78,12 +78,18 @@ enum api_kind {
       API_KIND_COUNT
 };
 
+/* When this process saw an instance's last exit or change of readiness. The timestamps in the status come from another node's clock. */
+struct api_observation {
+  int64_t monotonic_ms;
+  bool is_first; /* the change may have happened before this process started */
+};
+
 struct api_object {
-  uint64_t mod;          /* mod_revision */
-  ProtobufCMessage *msg; /* NULL for history and files */
-  int64_t observed_ms;   /* see api_cache_status_observed_ms() */
-  size_t size;           /* of the value as it is stored */
-  size_t len;            /* length of `bytes`: history stays encoded, since it is large and seldom read */
+  uint64_t mod;                    /* mod_revision */
+  ProtobufCMessage *msg;           /* NULL for history and files */
+  struct api_observation observed; /* of an instance status */
+  size_t size;                     /* of the value as it is stored */
+  size_t len;                      /* length of `bytes`: history stays encoded, since it is large and seldom read */
   uint8_t bytes[];
 };
 
@@ -122,9 +128,8 @@ const Model__Instance *api_cache_instance(const struct api_cache *cache, const c
 /* NULL also when the status is from another node or epoch. */
 const Model__InstanceStatus *api_cache_instance_status(const struct api_cache *cache, const Model__Instance *instance);
 const Model__InstanceStatus *api_status_of_instance(const Model__InstanceStatus *status, const Model__Instance *instance);
-/* Returns the monotonic time at which this process saw the instance's last exit or change of readiness. The instance must have a status.
- * Durations count from here, because the timestamps in the status come from another node's clock. */
-int64_t api_cache_status_observed_ms(const struct api_cache *cache, const Model__Instance *instance);
+/* The instance must have a status. */
+struct api_observation api_cache_observation(const struct api_cache *cache, const Model__Instance *instance);
 const Model__Node *api_cache_node(const struct api_cache *cache, const char *name, uint64_t *mod);
 const Model__NodeStatus *api_cache_node_status(const struct api_cache *cache, const char *name);
 

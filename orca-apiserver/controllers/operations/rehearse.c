@@ -169,7 +169,7 @@ static bool has_settled(const struct attempt *a, Model__RehearsedService *report
 
   int64_t min_ready_ms = (int64_t)api_service_spec(cache, service)->deploy->min_ready_ms;
   *ret = startup.instance;
-  return !startup.instance || times.monotonic_ms - api_cache_status_observed_ms(cache, startup.instance) >= min_ready_ms;
+  return !startup.instance || times.monotonic_ms - api_cache_observation(cache, startup.instance).monotonic_ms >= min_ready_ms;
 }
 
 /* Without its agent or Docker, a node's last reported status says nothing about the container. */

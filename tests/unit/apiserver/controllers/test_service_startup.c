@@ -74,10 +74,27 @@ static void a_crash_waits_one_second_for_its_output(void **state) {
   }
 }
 
+static void a_restarted_api_server_does_not_fail_a_recovered_instance(void **state) {
+  struct world *w = *state;
+  Model__InstanceStatus status = new_status(MODEL__PHASE__PHASE_RUNNING);
+  PB_SET(&status, restarts, 3);
+  PB_SET(&status, ended_ms, T0);
+
+  report_at(w, 400000, &status);
+  assert_int_equal(result_at(w, 400000), STARTUP_PENDING);
+  assert_int_equal(result_at(w, 430000), STARTUP_READY);
+
+  PB_SET(&status, restarts, 4);
+  PB_SET(&status, ended_ms, T0 + 440000);
+  report_at(w, 440000, &status);
+  assert_int_equal(result_at(w, 440000), STARTUP_FAILED);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(an_instance_must_stay_ready, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_crash_waits_one_second_for_its_output, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_restarted_api_server_does_not_fail_a_recovered_instance, setup, world_teardown),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
