@@ -145,12 +145,14 @@ static void events(struct round *r, const Model__Service *service, const char *t
   size_t count;
   const struct api_smap_entry *all = api_cache_all(r->cache, history, &count);
   uint64_t handled = r->state ? PB_GET(r->state, event_revision, 0) : 0, from = since > handled ? since : handled;
-  size_t first = count;
   from = r->events_from > from ? r->events_from : from;
-  while (first && ((const struct api_object *)all[first - 1].value)->mod > from)
-    first--;
-  for (; first < count; first++) {
-    const struct api_object *object = all[first].value;
+
+  /* Keys are sorted by the reporting node's time, so a new event need not be the last. */
+  for (size_t i = 0; i < count; i++) {
+    const struct api_object *object = all[i].value;
+    if (object->mod <= from || object->mod > r->cache->revision)
+      continue;
+
     struct err err;
     struct buf body = BUF_INIT(QUEUE_BODY_MAX);
     Model__Event *event = (Model__Event *)pb_unpack(&model__event__descriptor, object->bytes, object->len, &err);

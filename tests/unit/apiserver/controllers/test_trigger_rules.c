@@ -62,6 +62,10 @@ static void events_are_of_the_project_and_told_once(void **state) {
   put_event(w, "rollouts", "shop", 4);
   assert_int_equal(make(w, T0, &next), 1);
   assert_int_equal(make(w, T0, &next), 0);
+
+  put_event(w, "rollout.failed", "shop", 0); /* reported late: it sorts before the handled events */
+  assert_int_equal(make(w, T0, &next), 1);
+  assert_int_equal(make(w, T0, &next), 0);
 }
 
 static void queues_have_one_consumer_and_an_end(void **state) {
