@@ -143,6 +143,7 @@ static void on_order(void *arg, const uint8_t *body, size_t len) {
     drop_order(l);
     l->order = (Keeper__BackupOrder *)pb_clone(&item->order->base);
     backup_core_init(&l->core, l->order->task, l->known_configs);
+    PB_SET(l->core.result, node_started_ms, loop_wall(l->loop) / NS_PER_MS);
     if (l->order->task->work == NODE__BACKUP_WORK__WORK_RESTORE)
       bus_conn_set_timeout(l->agent, RESTORE_SILENCE_MAX_S * NS_PER_SEC);
     loop_timer_in(l->loop, &l->next, 0);

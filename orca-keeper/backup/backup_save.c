@@ -15,6 +15,7 @@
 void backup_core_save(struct backup_core *c) {
   Node__BackupSnapshot tags = *label(c);
   tags.method = c->result->method;
+  tags.node_started_ms = c->result->node_started_ms;
   tags.gap = c->gap;
   tags.damaged = c->damaged;
 

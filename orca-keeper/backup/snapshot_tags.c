@@ -32,7 +32,7 @@ char *snapshot_gap_tag(Model__BackupGap gap) {
 }
 
 char **snapshot_tags(const Node__BackupSnapshot *s, size_t *ret_count) {
-  char **tags = xcalloc(s->n_volumes + 9, sizeof *tags);
+  char **tags = xcalloc(s->n_volumes + 10, sizeof *tags);
   size_t count = 0;
   tags[count++] = xasprintf("orca.number=%" PRIu64, s->number);
   tags[count++] = xasprintf("orca.requested=%" PRId64, s->requested_ms);
@@ -46,6 +46,8 @@ char **snapshot_tags(const Node__BackupSnapshot *s, size_t *ret_count) {
     tags[count++] = xasprintf("orca.method=%s", methods[s->method]);
   if (*PB_STR(s->engine))
     tags[count++] = xasprintf("orca.engine=%.*s", (int)strspn(s->engine, LETTERS), s->engine);
+  if (s->node_started_ms)
+    tags[count++] = xasprintf("orca.started=%" PRId64, s->node_started_ms);
   if (s->damaged)
     tags[count++] = xstrdup(DAMAGED_TAG);
   if (s->gap)
@@ -105,6 +107,8 @@ void snapshot_read_tag(const char *tag, Node__BackupSnapshot *to) {
     PB_SET(to, number, (uint64_t)number_of(value));
   else if ((value = value_of(tag, "orca.requested=")))
     PB_SET(to, requested_ms, number_of(value));
+  else if ((value = value_of(tag, "orca.started=")))
+    PB_SET(to, node_started_ms, number_of(value));
   else if ((value = value_of(tag, "orca.by=")))
     set_once(&to->by, value);
   else if ((value = value_of(tag, "orca.node=")))

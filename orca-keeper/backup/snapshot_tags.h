@@ -1,7 +1,7 @@
 /* The tags of a snapshot, which make a repository the catalogue of its backups. This is a stored format:
  *
  *   orca.number=7  orca.requested=UNIX_MS  orca.by=schedule  orca.node=n2  orca.volume=data …  [orca.slot=n2]  [orca.incomplete=hook]
- *   [orca.method=snapshot]  [orca.engine=redis]  [orca.repository=damaged]
+ *   [orca.method=snapshot]  [orca.engine=redis]  [orca.started=UNIX_MS]  [orca.repository=damaged]
  *
  * Threads: pure functions. */
 #ifndef ORCA_KEEPER_BACKUP_SNAPSHOT_TAGS_H

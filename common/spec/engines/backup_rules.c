@@ -295,13 +295,19 @@ static struct engine_command load_command(const struct restore_rules *rules) {
   return engine_command(rules->engine, rules->load == RESTORE_DUMP ? ENGINE_LOAD : ENGINE_LOAD_PARTIAL, arguments, count);
 }
 
+/* Returns the earliest modification time of a file that pre_hook wrote. The node's clock may be behind the master's. */
+static int64_t earliest_dump_ms(const Model__Backup *backup) {
+  bool is_behind = backup->node_started_ms > 0 && backup->node_started_ms < backup->requested_ms;
+  return (is_behind ? backup->node_started_ms : backup->requested_ms) - CLOCK_SKEW_MS;
+}
+
 static struct engine_command check_dumps_command(const struct restore_rules *rules) {
   const struct engine *engine = engine_of_service(rules->spec);
   const Model__Backup *backup = rules->backup;
 
   /* An application's older files, such as uploads, are not from pre_hook. A scan may date an earlier release's backup after its hook. */
   bool only_new = !engine && (backup->method || !backup->found);
-  AUTO_FREE char *since = xasprintf("--since=%" PRId64, only_new ? (backup->requested_ms - CLOCK_SKEW_MS) / 1000 : 0);
+  AUTO_FREE char *since = xasprintf("--since=%" PRId64, only_new ? earliest_dump_ms(backup) / 1000 : 0);
 
   AUTO_FREE const char **arguments = xcalloc(rules->spec->n_volumes + 1, sizeof *arguments);
   arguments[0] = since;

@@ -133,6 +133,7 @@ static void take_snapshot(Model__Backup *b, const char *node, const Node__Backup
   PB_SET(b, size, s->size);
   PB_SET(b, gap, s->gap);
   PB_SET(b, method, s->method);
+  PB_SET(b, node_started_ms, s->node_started_ms);
   api_set_text(&b->engine, spec_name_valid(PB_STR(s->engine)) ? s->engine : NULL);
   if (s->node || !b->node)
     api_set_text(&b->node, s->node ? s->node : node);

@@ -76,6 +76,7 @@ static void take_method(const struct backup_run *run, Model__Backup *b) {
 
   PB_SET(b, method, live ? MODEL__BACKUP_METHOD__METHOD_LIVE : label->method);
   PB_SET(b, pause_ms, run->result->pause_ms);
+  PB_SET(b, node_started_ms, run->result->node_started_ms);
   api_set_text(&b->engine, label->engine);
 }
 

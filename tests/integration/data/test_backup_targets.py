@@ -165,7 +165,8 @@ def test_restic_alone_opens_a_backup():
         assert not list(c.run.rglob("backup-secret"))
         c.stop()
         script, = command_blocks("cluster/recovery.md", "Restore files without a cluster", {"/mnt/backups": c.dir / "disk", "/root/shop-db": c.dir / "out"})
-        assert "orca.number=1" in shell(c, script, key + "\n")
+        listing = shell(c, script, key + "\n")
+        assert "orca.number=1" in listing and "orca.started=" in listing
         assert (c.dir / "out/volumes/data/words").read_text() == "precious\n"
 
 

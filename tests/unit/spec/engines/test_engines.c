@@ -258,8 +258,33 @@ static void a_skipped_template_hook_still_declares_its_dump(void **state) {
   assert_string_equal(PB_STR(hooks->dump_volume), "dump");
 }
 
+static void dumps_are_checked_if_the_node_clock_is_behind(void **state) {
+  static const struct {
+    int64_t node_started_ms;
+    const char *argument;
+  } cases[] = {{0, "--since=995"}, {1020000, "--since=995"}, {400000, "--since=395"}};
+  AUTO_SET set = parse("app:1", VOLUMES "backup = { pre_hook = 'dump' }\n", NULL);
+  char *volumes[] = {PB_BORROW("data")};
+  Model__Backup backup = MODEL__BACKUP__INIT;
+  backup.volumes = volumes;
+  backup.n_volumes = 1;
+  backup.method = MODEL__BACKUP_METHOD__METHOD_HOOKS;
+  backup.requested_ms = 1000000;
+  (void)state;
+
+  for (size_t i = 0; i < COUNT(cases); i++) {
+    backup.node_started_ms = cases[i].node_started_ms;
+    struct restore_rules rules = restore_rules_of(set.services[0], &backup);
+    AUTO_PB Model__ServiceBackup *hooks = restore_rules_hooks(&rules);
+
+    assert_true(hooks->n_verify_hook >= 2);
+    assert_string_equal(hooks->verify_hook[hooks->n_verify_hook - 2], cases[i].argument);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test(dumps_are_checked_if_the_node_clock_is_behind),
       cmocka_unit_test(a_skipped_template_hook_still_declares_its_dump),
       cmocka_unit_test(servers_are_recognized_and_clients_are_not),
       cmocka_unit_test(a_random_script_is_a_server_only_if_it_starts_one),
