@@ -93,6 +93,17 @@ static void a_new_leader_keeps_the_old_instance_until_the_fix_is_available(void 
   assert_int_equal(rig_instance(r, "web", 1)->record->desired, MODEL__DESIRED__DESIRED_RUN);
 }
 
+static void a_new_leader_waits_for_min_ready_if_the_node_clock_is_behind(void **state) {
+  struct rig *r = *state;
+  r->now = NOW + 60000;
+  rig_begin(r, 0);
+  start(state);
+
+  rig_begin(r, 0);
+  assert_int_equal(state_after(r, MIN_READY - 1), ROLLOUT(PROGRESSING));
+  assert_int_equal(state_after(r, 1), ROLLOUT(COMPLETE));
+}
+
 static void the_stable_revision_can_be_restarted(void **state) {
   struct rig *r = start(state);
   assert_int_equal(state_after(r, MIN_READY), ROLLOUT(COMPLETE));
@@ -111,6 +122,7 @@ int main(void) {
       RIG_TEST(a_crash_loop_fails_the_rollout),
       RIG_TEST(a_sidecar_may_exit_successfully),
       RIG_TEST(a_new_leader_keeps_the_old_instance_until_the_fix_is_available),
+      RIG_TEST(a_new_leader_waits_for_min_ready_if_the_node_clock_is_behind),
       RIG_TEST(the_stable_revision_can_be_restarted),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
