@@ -9,8 +9,9 @@
 #include "orca-apiserver/state/checkpoints/checkpoint_records.h"
 #include "orca-apiserver/state/records.h"
 
-#define NUMBER_LEN 22     /* "@@" and the digits of a revision */
-#define TRIM_AT_ONCE 4000 /* deletions beside the 1,000 values of an import, in one transaction */
+#define CLOCK_SLACK_MS (INT64_C(24) * 3600 * 1000) /* a run's start time comes from its node's clock */
+#define NUMBER_LEN 22                              /* "@@" and the digits of a revision */
+#define TRIM_AT_ONCE 4000                          /* deletions beside the 1,000 values of an import, in one transaction */
 
 bool former_secret_owner(const Model__Secret *former, struct former_owner *ret) {
   const char *text = PB_STR(former->name), *first = strchr(text, '@'), *last = strrchr(text, '@');
@@ -122,7 +123,7 @@ bool former_secret_is_in_use(const struct api_cache *cache, const char *project,
 static bool output_is_older(const struct api_cache *cache, const char *project, int64_t ms) {
   struct api_records runs = records_of(cache, API_JOB_RUNS, project), builds = records_of(cache, API_BUILDS, project);
   for (const Model__JobRun *run; (run = api_next(&runs));)
-    if (run->last_lines.len && run->started_ms <= ms)
+    if (run->last_lines.len && run->started_ms <= ms + CLOCK_SLACK_MS)
       return true;
   for (const Model__Build *build; (build = api_next(&builds));)
     if (build->output.len && build->created_ms <= ms)

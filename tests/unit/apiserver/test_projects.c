@@ -142,6 +142,7 @@ static void former_values_stay_while_something_may_hold_them(void **state) {
   status.n_secrets = 1;
   put(w, KEY_INSTANCE_STATUS "shop/web/0000000001", &status.base);
   PB_SET(&run, last_lines, ((ProtobufCBinaryData){1, (uint8_t[]){'x'}}));
+  PB_SET(&run, started_ms, 3600000); /* its node's clock is ahead */
   put(w, KEY_JOB_RUNS "blog/mail/0000000001", &run.base);
   put_secret(w, SECRETS_FORMER, "shop@RUNS@1", 1000);
   put_secret(w, SECRETS_FORMER, "shop@GONE@2", 1000);
