@@ -156,11 +156,20 @@ static uint32_t find_unrestored(const struct api_cache *cache, const Model__Serv
   return any_restored ? missed : 0;
 }
 
+/* Whether the member's last change was a revert from the copy before the round to a newer one. */
+static bool was_redone(const Model__VolumeRecord *volume, uint32_t round) {
+  const Model__VolumeCopy *previous = copy_before_round(volume, round);
+  if (!previous || !volume->reverted_before_instance || volume->reset_ms)
+    return false;
+
+  return previous->since_ms == volume->replaced_ms && volume_current(volume)->number > previous->number;
+}
+
 static uint32_t find_unreverted(const struct api_cache *cache, const Model__Service *service, const char *name) {
   struct restore_round round = latest_restore_round(cache, service, name);
   uint64_t mark = stop_mark(cache, service);
-  uint32_t missed = 0, missed_with_later_data = 0;
-  bool any_undone = false, any_other_data = false;
+  uint32_t missed = 0, missed_by_undo = 0, missed_by_redo = 0;
+  bool any_undone = false, any_redone = false, any_other_data = false;
 
   for (uint32_t member = service->replicas; member >= 1; member--) {
     const Model__VolumeRecord *volume = volume_of_member(cache, service->project, name, member);
@@ -169,21 +178,27 @@ static uint32_t find_unreverted(const struct api_cache *cache, const Model__Serv
       continue;
 
     bool is_undone = current == copy_before_round(volume, round.number);
+    bool is_redone = was_redone(volume, round.number);
     if (was_reverted_at(volume, mark)) {
       if (current->from_rollback)
         return 0;
       any_undone |= is_undone;
-      any_other_data |= !is_undone && !volume->reset_ms;
+      any_redone |= is_redone;
+      any_other_data |= !is_undone && !is_redone && !volume->reset_ms;
     } else if (!was_replaced_at(volume, mark)) {
       missed = member;
+      if (!is_redone)
+        missed_by_redo = member;
       if (!is_undone && volume->restore_round == round.number)
-        missed_with_later_data = member;
+        missed_by_undo = member;
     }
   }
 
-  if (any_other_data)
+  if (any_other_data || (any_undone && any_redone))
     return missed;
-  return any_undone ? missed_with_later_data : 0;
+  if (any_redone)
+    return missed_by_redo;
+  return any_undone ? missed_by_undo : 0;
 }
 
 typedef uint32_t find_member_fn(const struct api_cache *cache, const Model__Service *service, const char *name);

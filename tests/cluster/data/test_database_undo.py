@@ -78,6 +78,33 @@ def test_reverting_again_redoes_the_restore(databases):
     assert databases.sql("select id from orders", "plain") == "9"
 
 
+def copies_of(databases, member):
+    return json.loads(databases.ctl(f"volume inspect shop/plain-data-17@{member} -o json"))["copies"]
+
+
+def test_a_redo_can_be_completed_after_a_start(databases):
+    databases.ctl("stop shop/plain 2>&1")
+    databases.ctl("volume revert shop/plain-data-17@1 --yes 2>&1")
+    assert "member 2 was not reverted" in databases.ctl("start shop/plain 2>&1")
+    wait_for(lambda: databases.ctl("db shell shop/plain -- -XqAt -c 'select id from orders'", check=False) == "9", 240, every=2,
+             message="the other members serve their data")
+    wait_for(lambda: "has diverged" in databases.ctl("db status shop/plain", check=False), 240, every=2, message="member 1 keeps its data")
+
+    databases.ctl("stop shop/plain 2>&1")
+    for member in (2, 3):
+        restored = max(one["number"] for one in copies_of(databases, member))
+        databases.ctl(f"volume revert shop/plain-data-17@{member} {restored} --yes 2>&1")
+        if member == 2:
+            assert "member 3 was not reverted" in databases.ctl("restart shop/plain 2>&1; test $? = 1")
+
+    assert "warning" not in databases.ctl("start shop/plain 2>&1")
+    databases.wait_until_well("plain")
+    assert databases.sql("select id from orders", "plain") == "7"
+
+    revert_all(databases)
+    assert databases.sql("select id from orders", "plain") == "9"
+
+
 def test_undoing_a_refused_restore_does_not_redo_the_earlier_one(databases):
     assert "orcactl stop shop/plain" in databases.ctl("backup restore shop/plain --yes 2>&1; test $? = 1")
 
@@ -125,8 +152,7 @@ def test_undoing_a_partial_restore_does_not_activate_older_copies_of_the_other_m
 
 
 def has_replica_data(databases, member):
-    copies = json.loads(databases.ctl(f"volume inspect shop/plain-data-17@{member} -o json"))["copies"]
-    copy = next(one for one in copies if one["role"] == "current")
+    copy = next(one for one in copies_of(databases, member) if one["role"] == "current")
     return bool(databases.nodes[copy["node"]].sh("find $(docker volume inspect -f '{{.Mountpoint}}' %s) -name standby.signal" % copy["docker_name"]))
 
 
