@@ -284,7 +284,7 @@ static void describe_instance(const struct sched_core *core, int64_t now, struct
     instance->excused_restarts = ret->restarts;
   ret->excused_restarts = instance->excused_restarts;
   if (status && !instance->was_available && is_of_new_revision(instance)) {
-    /* A restarted scheduler uses the node's timestamp. One from before the instance's creation means that the node's clock is behind. */
+    /* Restart min_ready if the readiness time loaded at startup predates the instance, because the node's clock is then behind. */
     if (ret->ready && ret->ready_since_ms < record->created_ms && ret->ready_since_ms < core->state.synced_ms)
       ret->ready_since_ms = core->state.synced_ms;
     sidecar_failures_describe(status, instance->sidecar_failed_ms, now, ret);

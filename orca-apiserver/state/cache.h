@@ -78,7 +78,7 @@ enum api_kind {
       API_KIND_COUNT
 };
 
-/* When this process saw an instance's last exit or change of readiness. The timestamps in the status come from another node's clock. */
+/* Records when this process saw an instance's last exit or change of readiness. Status timestamps come from another node's clock. */
 struct api_observation {
   int64_t monotonic_ms;
   bool is_first; /* the change may have happened before this process started */
@@ -128,7 +128,7 @@ const Model__Instance *api_cache_instance(const struct api_cache *cache, const c
 /* NULL also when the status is from another node or epoch. */
 const Model__InstanceStatus *api_cache_instance_status(const struct api_cache *cache, const Model__Instance *instance);
 const Model__InstanceStatus *api_status_of_instance(const Model__InstanceStatus *status, const Model__Instance *instance);
-/* The instance must have a status. */
+/* Returns when this process saw the instance's last exit or change of readiness. The instance must have a status. */
 struct api_observation api_cache_observation(const struct api_cache *cache, const Model__Instance *instance);
 const Model__Node *api_cache_node(const struct api_cache *cache, const char *name, uint64_t *mod);
 const Model__NodeStatus *api_cache_node_status(const struct api_cache *cache, const char *name);

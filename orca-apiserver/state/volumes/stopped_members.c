@@ -156,7 +156,7 @@ static uint32_t find_unrestored(const struct api_cache *cache, const Model__Serv
   return any_restored ? missed : 0;
 }
 
-/* Whether the member's last change was a revert from the copy before the round to a newer one. */
+/* Returns whether the member's last change was a revert that replaced its pre-restore copy with a newer copy. */
 static bool was_redone(const Model__VolumeRecord *volume, uint32_t round) {
   const Model__VolumeCopy *previous = copy_before_round(volume, round);
   if (!previous || !volume->reverted_before_instance || volume->reset_ms)
