@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
@@ -437,6 +438,18 @@ static void start(struct agent_step *s, struct agent_instance *i) {
   i->c.oom_killed = false;
   i->may_have_run = true;
   begin_op(s, i, AGENT_OP_START);
+}
+
+int64_t agent_instance_created_ms(const struct agent_instance *i) {
+  if (!i || !i->assigned || !i->assigned->instance)
+    return 0;
+
+  int64_t created_ms = MAX(i->assigned->instance->created_ms, 1);
+  if (!i->assigned->revision || i->want == AGENT_WANT_STOP)
+    return created_ms;
+
+  /* The scheduler's clock may be behind that of the API server, which created both the service and the revision. */
+  return MAX(created_ms, i->assigned->revision->created_ms);
 }
 
 bool agent_instance_is_job(const struct agent_instance *i) {

@@ -316,7 +316,6 @@ static void on_abandoned(void *arg, const struct err *why) {
   collector_free(c);
 }
 
-/* The scheduler's clock may be behind that of the API server, which created both the service and the revision. */
 static void identify(struct log_collector *c) {
   const struct agent_instance *i = agent_core_find(c->all->agent->core, c->instance);
   struct log_segment_name *name = &c->series.last.name;
@@ -325,9 +324,7 @@ static void identify(struct log_collector *c) {
 
   name->revision = i->assigned->instance->revision;
   name->member = i->assigned->instance->member;
-  name->created_ms = MAX(i->assigned->instance->created_ms, 1);
-  if (i->assigned->revision && i->want != AGENT_WANT_STOP)
-    name->created_ms = MAX(name->created_ms, i->assigned->revision->created_ms);
+  name->created_ms = agent_instance_created_ms(i);
 }
 
 /* step_open() and step_write() return the time of the next step. */

@@ -305,10 +305,12 @@ void image_volumes_note_inspected(struct image_volumes *all, const json_t *conta
   if (instance && spec_discards_image_volumes(agent_instance_spec(instance)))
     return;
 
-  if (ledger_add_container(all->ledger, container, populated_ms, instance && agent_instance_is_job(instance))) {
-    all->outdated = true;
+  bool added = ledger_add_container(all->ledger, container, populated_ms, instance && agent_instance_is_job(instance));
+  bool updated = ledger_note_instance(all->ledger, json_text(container, "Id"), agent_instance_created_ms(instance));
+
+  all->outdated |= added;
+  if (added || updated)
     changed(all);
-  }
 }
 
 static void set_retired(struct image_volumes *all, Model__ImageVolume *volume, bool retired) {

@@ -112,6 +112,19 @@ bool ledger_add_container(Model__ImageVolumes *ledger, const json_t *container, 
   return ledger->n_list != before;
 }
 
+bool ledger_note_instance(Model__ImageVolumes *ledger, const char *container, int64_t created_ms) {
+  bool changed = false;
+  for (size_t i = 0; i < ledger->n_list; i++) {
+    Model__ImageVolume *volume = ledger->list[i];
+    if (volume->instance_created_ms >= created_ms || strcmp(PB_STR(volume->container), container) != 0)
+      continue;
+
+    PB_SET(volume, instance_created_ms, created_ms);
+    changed = true;
+  }
+  return changed;
+}
+
 /* ---- retention ---- */
 
 static size_t count_later_runs(const Model__ImageVolumes *ledger, const Model__ImageVolume *volume) {

@@ -26,6 +26,9 @@ enum mount_origin ledger_mount_origin(const json_t *container, const json_t *mou
 /* Returns whether the container has image volumes that were not listed yet. populated_ms is 0 if another process has created the container. */
 bool ledger_add_container(Model__ImageVolumes *ledger, const json_t *container, int64_t populated_ms, bool job);
 
+/* Raises instance_created_ms of the container's volumes to at least created_ms. Returns whether the ledger has changed. */
+bool ledger_note_instance(Model__ImageVolumes *ledger, const char *container, int64_t created_ms);
+
 bool ledger_is_expired(const Model__ImageVolumes *ledger, const Model__ImageVolume *volume, int64_t now_ms);
 
 #endif

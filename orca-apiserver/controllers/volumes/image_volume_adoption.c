@@ -38,6 +38,11 @@ static bool is_superseded(const struct api_cache *cache, const Model__ImageVolum
   return false;
 }
 
+/* retired_ms alone would reject the service's own volume on a node whose clock is behind. */
+static bool is_of_earlier_service(const Model__ImageVolume *volume, const Model__Service *service) {
+  return volume->retired_ms && volume->retired_ms < service->created_ms && volume->instance_created_ms < service->created_ms;
+}
+
 static bool is_new(const struct volume_edit *edit, const char *project, const char *name) {
   return !volume_exists(volume_get(edit->cache, project, name, "", NULL)) && !volume_slots(edit->cache, project, name).count &&
          !volume_edit_has(edit, project, name, "");
@@ -103,7 +108,7 @@ static bool adopt_as_active(struct volume_edit *edit, const struct image_volume_
   const Model__ServiceSpec *spec = api_service_spec(edit->cache, service);
   if (!spec || volume->sidecar || volume->job || !image_volume_has_single_user(service, spec) || !runs_on(edit->cache, service, c->node))
     return false;
-  if (volume->retired_ms && volume->retired_ms < service->created_ms) /* of an earlier service with this name */
+  if (is_of_earlier_service(volume, service))
     return false;
 
   const Model__Volume *named = spec_volume_at(spec, volume->path);

@@ -13,6 +13,21 @@ from orca import busybox_image, docker, docker_get, wait_for
 BASE, IMAGE = (f"orca-test/{name}-{os.getpid()}:1" for name in ("volume-base", "image-volume"))
 WORDS = "/srv/data/words"
 QUICK = 'deploy = { min_ready = "0s" }\n'
+SLOW_AGENT_CLOCK = """
+#define _GNU_SOURCE
+#include <errno.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+int clock_gettime(clockid_t clock, struct timespec *now) {
+  int result = syscall(SYS_clock_gettime, clock, now);
+  if (result == 0 && clock == CLOCK_REALTIME && strcmp(program_invocation_short_name, "orca-agent") == 0)
+    now->tv_sec -= 600;
+  return result;
+}
+"""
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -333,3 +348,18 @@ def test_a_new_volume_takes_over_the_last_containers_data_even_if_that_is_writte
 
     c.deploy("shop", service(IMAGE, more=QUICK).replace(":/data", ":/srv/data"))
     assert read(c, WORDS) == "late"
+
+
+@pytest.mark.long
+def test_a_new_volume_takes_over_data_from_a_node_with_a_slow_clock(c):
+    c.stop()
+    c.env = c.env_with_library("clock", SLOW_AGENT_CLOCK)
+    c.start()
+
+    plain(c, 1)
+    write(c, "kept", WORDS)
+    c.ctl("stop", "shop/db")
+    wait_for(lambda: "volume.image_kept" in c.ctl("events").stdout and not c.instances("db"), 60, every=0.5)
+
+    c.deploy("shop", service(IMAGE, more=QUICK).replace(":/data", ":/srv/data"))
+    assert read(c, WORDS) == "kept"

@@ -62,11 +62,28 @@ static void test_only_jobs_have_a_limited_number(void **state) {
   assert_false(ledger_is_expired(ledger, ledger->list[1], NOW));
 }
 
+static void test_the_instances_creation_time_only_increases(void **state) {
+  (void)state;
+  AUTO_PB Model__ImageVolumes *ledger = pb_new(&model__image_volumes__descriptor);
+  Model__ImageVolume *volume = ledger_add(ledger, NAME("1"));
+  volume->container = xstrdup("c1");
+
+  assert_false(ledger_note_instance(ledger, "c1", 0));
+  assert_false(ledger_note_instance(ledger, "c2", NOW));
+  assert_false(volume->has_instance_created_ms);
+
+  assert_true(ledger_note_instance(ledger, "c1", NOW));
+  assert_false(ledger_note_instance(ledger, "c1", NOW));
+  assert_false(ledger_note_instance(ledger, "c1", NOW - 1));
+  assert_int_equal(volume->instance_created_ms, NOW);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_container_of_an_earlier_process_is_listed),
       cmocka_unit_test(test_only_retired_volumes_without_a_record_expire),
       cmocka_unit_test(test_only_jobs_have_a_limited_number),
+      cmocka_unit_test(test_the_instances_creation_time_only_increases),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

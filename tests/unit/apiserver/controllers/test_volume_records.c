@@ -222,13 +222,16 @@ static void a_copy_that_is_reported_after_its_instance_has_left_is_not_lost(void
 
 #define ANONYMOUS "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
-static void report_image_volume(struct world *w, const char *node) {
+static void report_image_volume(struct world *w, const char *node, int64_t instance_created_ms, int64_t retired_ms) {
   Model__ImageVolume image = MODEL__IMAGE_VOLUME__INIT;
   Model__FoundCopy found = MODEL__FOUND_COPY__INIT, *copies[] = {&found};
   image.name = found.name = TEXT(ANONYMOUS);
   image.project = TEXT("shop");
   image.service = TEXT("db");
   image.path = TEXT("/data");
+  PB_SET(&image, retired_ms, retired_ms);
+  if (instance_created_ms)
+    PB_SET(&image, instance_created_ms, instance_created_ms);
   found.image = &image;
 
   Model__NodeVolumes storage = MODEL__NODE_VOLUMES__INIT;
@@ -255,8 +258,7 @@ static bool waits_for_volume(struct world *w, uint64_t number) {
   return assignment->volumes[0]->wait != NULL;
 }
 
-static void an_image_volume_is_adopted_only_where_its_service_runs_and_has_one_user(void **state) {
-  struct world *w = *state;
+static void put_service_with_image_volume(struct world *w, int64_t created_ms) {
   Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
   spec.project = TEXT("shop");
   spec.name = TEXT("db");
@@ -265,7 +267,42 @@ static void an_image_volume_is_adopted_only_where_its_service_runs_and_has_one_u
   put_spec(w, 1, &spec);
   put_service(w, "shop", "db", 1, 1);
 
-  report_image_volume(w, "n2");
+  char key[KEY_MAX];
+  AUTO_PB Model__Service *service = (void *)pb_clone(&api_cache_service(&w->api.cache, "shop", "db", NULL)->base);
+  PB_SET(service, created_ms, created_ms);
+  key_service(key, KEY_SERVICES, "shop", "db");
+  put(w, key, &service->base);
+}
+
+static bool adopts_retired_volume(struct world *w, int64_t instance_created_ms, int64_t retired_ms) {
+  report_image_volume(w, "n2", instance_created_ms, retired_ms);
+  reconcile(w);
+  return volume_get(&w->api.cache, "shop", "db.data", "", NULL);
+}
+
+static void a_retired_image_volume_is_adopted_from_a_node_with_a_slow_clock(void **state) {
+  struct world *w = *state;
+  put_service_with_image_volume(w, 5000);
+  put_instance(w, "shop", "db", 2, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+
+  assert_false(adopts_retired_volume(w, 4999, 1000));
+  assert_true(adopts_retired_volume(w, 5000, 1000));
+}
+
+static void an_image_volume_that_was_retired_after_the_services_creation_is_adopted(void **state) {
+  struct world *w = *state;
+  put_service_with_image_volume(w, 5000);
+  put_instance(w, "shop", "db", 2, 1, "n2", MODEL__DESIRED__DESIRED_RUN);
+
+  assert_false(adopts_retired_volume(w, 0, 4999));
+  assert_true(adopts_retired_volume(w, 4999, 5000));
+}
+
+static void an_image_volume_is_adopted_only_where_its_service_runs_and_has_one_user(void **state) {
+  struct world *w = *state;
+  put_service_with_image_volume(w, 0);
+
+  report_image_volume(w, "n2", 0, 0);
   reconcile(w);
   assert_null(volume_get(&w->api.cache, "shop", "db.data", "", NULL));
 
@@ -574,6 +611,8 @@ int main(void) {
       cmocka_unit_test(of_two_idle_copies_none_counts_unless_one_was_moved_away),
       IN_WORLD(a_copy_that_is_reported_after_its_instance_has_left_is_not_lost),
       IN_WORLD(an_image_volume_is_adopted_only_where_its_service_runs_and_has_one_user),
+      IN_WORLD(a_retired_image_volume_is_adopted_from_a_node_with_a_slow_clock),
+      IN_WORLD(an_image_volume_that_was_retired_after_the_services_creation_is_adopted),
       IN_WORLD(an_init_job_runs_after_the_reset_of_a_drivers_volume),
       IN_WORLD(only_an_inherited_seed_is_superseded),
       IN_WORLD(a_report_claims_no_volume),
