@@ -15,6 +15,7 @@
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/kept_images.h"
 #include "orca-apiserver/state/operations/operation.h"
+#include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/views/verification_view.h"
 
@@ -55,7 +56,7 @@ static const char *waits_for(const struct api *api) {
   for (const Model__Node *node; (node = api_next(&nodes));)
     if (waits_for_node(api, PB_STR(node->name)))
       return "nodes that may still be running";
-  if (!state->recorded_ms)
+  if (!state->recorded_ms || volumes_await_adoption(&api->cache))
     return "volume records";
   if (waits_for_images(api, state->held_ms))
     return "image locations";

@@ -187,24 +187,37 @@ static bool is_own(const struct api_cache *cache, const char *node, const Model_
   return !found->made_by || (!api_cache_node(cache, found->made_by, NULL) && api_cache_node(cache, node, NULL)->index);
 }
 
-/* The opened record that an unknown copy belongs to. NULL: the node may not have it, or it is about to get a record for its instance. */
-static Model__VolumeRecord *open_owner(struct volume_edit *edit, const char *node, const Model__FoundCopy *found) {
-  const struct api_cache *cache = edit->cache;
-  char project[64], name[VOLUME_NAME_MAX], slot[64], plain[VOLUME_COPY_MAX];
-  bool has_container;
+struct owner {
+  char project[64], name[VOLUME_NAME_MAX], slot[64];
+};
+
+/* Finds the volume that an unknown copy belongs to. Returns false if the copy is recorded, if the node may not have it, or if it is about to get a
+ * record for its instance. */
+static bool find_owner(const struct api_cache *cache, const char *node, const Model__FoundCopy *found, struct owner *ret) {
+  char *project = ret->project, *name = ret->name, *slot = ret->slot;
+  if (found->image || record_with(cache, node, found))
+    return false;
   if (!volume_id_parse(PB_STR(found->volume), project, name, slot) || *name == ':' || !may_have_project(cache, node, project) ||
       !is_own(cache, node, found))
-    return NULL;
+    return false;
+
+  char plain[VOLUME_COPY_MAX];
+  bool has_container;
   volume_plain_copy(plain, project, name);
   const Model__Instance *user = user_on(cache, node, project, name, &has_container);
   if (user && strcmp(found->name, plain) == 0 && !cluster_is_held(cache) && !volume_of_instance(cache, user, name))
-    return NULL;
+    return false;
+
   if (volume_slot_member(cache, project, name, slot))
-    return volume_edit_open(edit, project, name, slot);
-  if (volume_slot_member(cache, project, name, node) && (*slot || volume_exists(volume_get(cache, project, name, node, NULL))))
-    return NULL; /* the node's name is a member's number */
-  bool own = volume_exists(volume_get(cache, project, name, node, NULL)) || has_per_node_user(cache, project, name);
-  return volume_edit_open(edit, project, name, own || *slot ? node : "");
+    return true;
+
+  bool has_slot = *slot || volume_exists(volume_get(cache, project, name, node, NULL));
+  if (has_slot && volume_slot_member(cache, project, name, node))
+    return false; /* the node's name is a member's number */
+
+  if (has_slot || has_per_node_user(cache, project, name))
+    snprintf(ret->slot, sizeof ret->slot, "%s", node);
+  return true;
 }
 
 static bool has_snapshot_name(const char *copy) {
@@ -241,10 +254,33 @@ void volumes_adopt_found(struct volume_edit *edit, const Model__NodeStatus *stat
   const char *node = PB_STR(status->name);
   for (size_t i = 0; status->storage && i < status->storage->n_copies && !volume_edit_is_full(edit); i++) {
     const Model__FoundCopy *found = status->storage->copies[i];
-    Model__VolumeRecord *record = found->image || record_with(edit->cache, node, found) ? NULL : open_owner(edit, node, found);
-    if (record && !copy_on(record, node, found->name))
+    struct owner owner;
+    if (!find_owner(edit->cache, node, found, &owner))
+      continue;
+
+    Model__VolumeRecord *record = volume_edit_open(edit, owner.project, owner.name, owner.slot);
+    if (!copy_on(record, node, found->name))
       adopt(edit, record, node, found);
   }
+}
+
+static bool awaits_adoption(const struct api_cache *cache, const char *node, const Model__FoundCopy *found) {
+  struct owner owner;
+  if (!find_owner(cache, node, found, &owner))
+    return false;
+
+  const Model__VolumeRecord *record = volume_get(cache, owner.project, owner.name, owner.slot, NULL);
+  return !record || record->n_copies < OLD_COPIES_MAX;
+}
+
+bool volumes_await_adoption(const struct api_cache *cache) {
+  struct api_records statuses = api_records(cache, API_NODE_STATUS);
+
+  for (const Model__NodeStatus *status; (status = api_next(&statuses));)
+    for (size_t i = 0; status->storage && i < status->storage->n_copies; i++)
+      if (awaits_adoption(cache, PB_STR(status->name), status->storage->copies[i]))
+        return true;
+  return false;
 }
 
 /* ---- a restored state ---- */

@@ -510,6 +510,27 @@ static void a_copy_in_use_outlives_a_state_from_before_its_move(void **state) {
   assert_false(volume_copy(data(w), 1)->expires_ms);
 }
 
+static void a_reported_copy_awaits_adoption_only_if_it_can_be_recorded(void **state) {
+  struct world *w = *state;
+  put_ready(w, NULL);
+  struct volume_edit edit = begin(w);
+  volumes_hold_cluster(&w->api.cache, now, edit.txn);
+  commit(w, &edit);
+
+  put_node(w, "n0", "blog", NULL);
+  report(w, "n0", true, COPIES("*shop.data"), NULL);
+  assert_false(volumes_await_adoption(&w->api.cache));
+
+  for (unsigned number = 2; number <= 65; number++) {
+    AUTO_FREE char *copy = xasprintf("*-1-%u-shop.data", number);
+    report(w, "n2", true, COPIES("shop.data", copy), NULL);
+    assert_int_equal(volumes_await_adoption(&w->api.cache), number <= 64);
+
+    reconcile(w);
+    assert_false(volumes_await_adoption(&w->api.cache));
+  }
+}
+
 static bool init_job_runs(struct world *w) {
   char key[KEY_MAX];
   Model__JobState succeeded = MODEL__JOB_STATE__INIT;
@@ -624,6 +645,7 @@ int main(void) {
       IN_WORLD(the_loader_of_a_failed_restore_does_not_get_the_active_copy),
       IN_WORLD(the_storage_of_a_driver_is_saved_before_it_is_written),
       IN_WORLD(a_copy_in_use_outlives_a_state_from_before_its_move),
+      IN_WORLD(a_reported_copy_awaits_adoption_only_if_it_can_be_recorded),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
