@@ -372,6 +372,7 @@ struct gw_peer *gw_peer_new(struct gw_peers *peers, struct bus_conn *conn, enum 
   struct gw_peer *p = xcalloc(1, sizeof *p);
   p->conn = conn;
   p->role = role;
+  p->connected_at = loop_now(peers->api->loop);
   snprintf(p->node, sizeof p->node, "%s", node);
   snprintf(p->from, sizeof p->from, "%s", bus_peer_address(conn));
   gw_peers_add(peers, p);

@@ -24,6 +24,7 @@ struct gw_peer {
   char node[64];
   char boot[40];              /* its machine's boot, by its hello; "": an earlier release's */
   char from[BUS_ADDRESS_MAX]; /* the address that it has connected from; "": not known */
+  int64_t connected_at;       /* by loop_now() */
   bool is_copy;               /* its hello was refused, since another machine is connected with its key */
   int64_t copied_at;          /* when another machine with the same key was refused first; 0: never */
   bool copy_reported;         /* an event says so */

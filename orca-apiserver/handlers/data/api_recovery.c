@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
@@ -34,6 +35,10 @@ static bool waits_for_node(const struct api *api, const char *node) {
   bool ready = status && status->state == MODEL__NODE_STATE__NODE_READY, silent = is_silent(api, node);
   if (!silent && ready && status->storage && status->storage->listed)
     return false;
+
+  if (!silent)
+    waited = MIN(waited, gateway_agent_connected_ms(api->gateway, node));
+
   bool cannot_report = silent ? !ready : ready && !status->storage; /* the latter has an earlier release */
   return waited >= 0 && waited < (cannot_report ? NODES_WAIT_MS : DOUBT_WAIT_MS);
 }
@@ -204,7 +209,9 @@ static void reply(struct api_request *r, const struct api_smap *released) {
   struct api_records nodes = api_records(cache, API_NODES);
   struct recovery_plan plan = {0};
   struct api_smap ids = {0};
-  bool held = cluster_is_held(cache), final = held && !*waits_for(r->api);
+  bool held = cluster_is_held(cache);
+  const char *pending = held ? waits_for(r->api) : "";
+  bool final = held && !*pending;
   if (final)
     recovery_plan(cache, &plan);
   recovery_backups(&plan, &ids);
@@ -212,7 +219,7 @@ static void reply(struct api_request *r, const struct api_smap *released) {
     add_open_restores(cache, &ids);
   struct api_json json = api_reply_json(r, released ? 202 : 200);
   api_json_bool(&json, "held", held);
-  api_json_str(&json, "waits_for", held ? waits_for(r->api) : "");
+  api_json_str(&json, "waits_for", pending);
   api_json_array(&json, "silent_nodes");
   for (const Model__Node *node; held && (node = api_next(&nodes));)
     if (is_silent(r->api, PB_STR(node->name)))
@@ -273,7 +280,7 @@ static int build_release(struct api_write *w, struct storec_txn *txn, struct err
   if (!cluster_is_held(&w->api->cache))
     return err_set(err, ERR_CONFLICT, "the cluster is not on hold");
   if (*waits_for(w->api))
-    return err_set(err, ERR_CONFLICT, "the plan is not final: waiting for %s", waits_for(w->api));
+    return err_set(err, ERR_CONFLICT, "the plan is not final: waiting for %s. Run `orcactl backup restore --all` to continue", waits_for(w->api));
   recovery_plan(&w->api->cache, &plan);
   api_smap_clear(&release->restores, NULL);
   recovery_backups(&plan, &release->restores);

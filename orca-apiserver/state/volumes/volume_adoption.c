@@ -187,12 +187,17 @@ static bool is_own(const struct api_cache *cache, const char *node, const Model_
   return !found->made_by || (!api_cache_node(cache, found->made_by, NULL) && api_cache_node(cache, node, NULL)->index);
 }
 
+/* A copy in use has the newest data, so old copies must not exclude it. record may be NULL. */
+static bool has_room(const Model__VolumeRecord *record, const Model__FoundCopy *found) {
+  return !record || record->n_copies < (found->in_use ? 2 * OLD_COPIES_MAX : OLD_COPIES_MAX);
+}
+
 struct owner {
   char project[64], name[VOLUME_NAME_MAX], slot[64];
 };
 
-/* Finds the volume that an unknown copy belongs to. Returns false if the copy is recorded, if the node may not have it, or if it is about to get a
- * record for its instance. */
+/* Finds the volume that adopts a reported copy. Returns false if the copy is recorded, is an image volume, is not allowed on the node or is about to
+ * get a record for its instance, or if the volume's record is full. */
 static bool find_owner(const struct api_cache *cache, const char *node, const Model__FoundCopy *found, struct owner *ret) {
   char *project = ret->project, *name = ret->name, *slot = ret->slot;
   if (found->image || record_with(cache, node, found))
@@ -208,16 +213,15 @@ static bool find_owner(const struct api_cache *cache, const char *node, const Mo
   if (user && strcmp(found->name, plain) == 0 && !cluster_is_held(cache) && !volume_of_instance(cache, user, name))
     return false;
 
-  if (volume_slot_member(cache, project, name, slot))
-    return true;
+  if (!volume_slot_member(cache, project, name, slot)) {
+    bool has_slot = *slot || volume_exists(volume_get(cache, project, name, node, NULL));
+    if (has_slot && volume_slot_member(cache, project, name, node))
+      return false; /* the node's name is a member's number */
 
-  bool has_slot = *slot || volume_exists(volume_get(cache, project, name, node, NULL));
-  if (has_slot && volume_slot_member(cache, project, name, node))
-    return false; /* the node's name is a member's number */
-
-  if (has_slot || has_per_node_user(cache, project, name))
-    snprintf(ret->slot, sizeof ret->slot, "%s", node);
-  return true;
+    if (has_slot || has_per_node_user(cache, project, name))
+      snprintf(ret->slot, sizeof ret->slot, "%s", node);
+  }
+  return has_room(volume_get(cache, project, name, slot, NULL), found);
 }
 
 static bool has_snapshot_name(const char *copy) {
@@ -227,7 +231,7 @@ static bool has_snapshot_name(const char *copy) {
 /* A copy that a master has is as trustworthy as the state: it is how a new cluster takes over the volumes of an earlier one. */
 static void adopt(struct volume_edit *edit, Model__VolumeRecord *record, const char *node, const Model__FoundCopy *found) {
   bool first = !volume_exists(record), trusted = first && api_record(edit->cache, API_MASTERS, node, NULL);
-  if (record->n_copies >= OLD_COPIES_MAX)
+  if (!has_room(record, found))
     return;
 
   /* It may be incomplete, or modified by a sandbox, although its labels name this volume. */
@@ -264,21 +268,13 @@ void volumes_adopt_found(struct volume_edit *edit, const Model__NodeStatus *stat
   }
 }
 
-static bool awaits_adoption(const struct api_cache *cache, const char *node, const Model__FoundCopy *found) {
-  struct owner owner;
-  if (!find_owner(cache, node, found, &owner))
-    return false;
-
-  const Model__VolumeRecord *record = volume_get(cache, owner.project, owner.name, owner.slot, NULL);
-  return !record || record->n_copies < OLD_COPIES_MAX;
-}
-
 bool volumes_await_adoption(const struct api_cache *cache) {
   struct api_records statuses = api_records(cache, API_NODE_STATUS);
+  struct owner owner;
 
   for (const Model__NodeStatus *status; (status = api_next(&statuses));)
     for (size_t i = 0; status->storage && i < status->storage->n_copies; i++)
-      if (awaits_adoption(cache, PB_STR(status->name), status->storage->copies[i]))
+      if (find_owner(cache, PB_STR(status->name), status->storage->copies[i], &owner))
         return true;
   return false;
 }

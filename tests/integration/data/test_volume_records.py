@@ -2,6 +2,7 @@
 import json
 import re
 import subprocess
+import time
 
 import backups
 import pytest
@@ -232,23 +233,60 @@ def test_the_procedure_for_a_lost_node():
         assert read(c) == "saved" and "Healthy" in c.ctl("status").stdout
 
 
+def store_snapshot(c, verb):
+    subprocess.run([BIN / "orca-storectl", "-c", c.run / "node.toml", "snapshot", verb, c.dir / "state"], check=True, timeout=60)
+
+
+def restore_state(c):
+    c.stop()
+    (c.run / "state/store").rename(c.dir / "store.before")
+    store_snapshot(c, "restore")
+    (c.run / "keys/apiserver/restored-state").touch()
+    c.start()
+
+
 @pytest.mark.long
 def test_a_state_that_is_restored_by_hand_keeps_the_copy_in_use(cluster):
     c = cluster
-    storectl = [str(BIN / "orca-storectl"), "-c", str(c.run / "node.toml"), "snapshot"]
     c.deploy("shop", service())
     write(c, "earlier")
-    subprocess.run([*storectl, "save", str(c.dir / "state")], check=True)
+    store_snapshot(c, "save")
     c.ctl("volume", "reset", "shop/data", "--yes")
     runs_on(c, "n1")
     write(c, "newer")
-    c.stop()
-    (c.run / "state/store").rename(c.dir / "store.before")
-    subprocess.run([*storectl, "restore", str(c.dir / "state")], check=True)
-    (c.run / "keys/apiserver/restored-state").touch()
-    c.start()
+    restore_state(c)
     assert "on hold" in c.ctl("status", check=False).stdout
     c.ctl("backup", "restore", "--all", "--yes")
     wait_for(lambda: [one["Name"][-2:] for one in c.containers("shop/db")] == [".1"], message="only the state's instance has a container")
     runs_on(c, "n1")
+    assert read(c) == "newer"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
+def test_a_recovery_waits_for_the_volumes_of_a_node_that_connects_late(cluster):
+    c = cluster
+    docker_socket = c.dir / "docker.sock"
+    docker_socket.symlink_to("/run/docker.sock")
+    n2 = c.join("n2", docker_socket=str(docker_socket))
+    deploy_on(c, "n1", service())
+    write(c, "earlier")
+    store_snapshot(c, "save")
+
+    c.ctl("volume", "move", "shop/data", "n2")
+    runs_on(c, "n2")
+    write(c, "newer")
+    n2.stop()
+    restore_state(c)
+
+    time.sleep(121)  # the longest wait for a node
+    wait_for(lambda: not c.api("GET", "/api/v1/recovery").json()["waits_for"])
+    docker_socket.unlink()
+    n2.start()
+    wait_for(lambda: not c.api("GET", "/api/v1/recovery").json()["silent_nodes"])
+    assert c.api("POST", "/api/v1/recovery", {}).status == 409
+
+    docker_socket.symlink_to("/run/docker.sock")
+    c.ctl("backup", "restore", "--all", "--yes", timeout=120)
+    runs_on(c, "n2")
     assert read(c) == "newer"

@@ -522,13 +522,18 @@ static void a_reported_copy_awaits_adoption_only_if_it_can_be_recorded(void **st
   assert_false(volumes_await_adoption(&w->api.cache));
 
   for (unsigned number = 2; number <= 65; number++) {
-    AUTO_FREE char *copy = xasprintf("*-1-%u-shop.data", number);
+    AUTO_FREE char *copy = xasprintf("-1-%u-shop.data", number);
     report(w, "n2", true, COPIES("shop.data", copy), NULL);
     assert_int_equal(volumes_await_adoption(&w->api.cache), number <= 64);
 
     reconcile(w);
     assert_false(volumes_await_adoption(&w->api.cache));
   }
+
+  report(w, "n2", true, COPIES("shop.data", "*-1-65-shop.data"), NULL);
+  assert_true(volumes_await_adoption(&w->api.cache));
+  reconcile(w);
+  assert_int_equal(data(w)->n_copies, 65);
 }
 
 static bool init_job_runs(struct world *w) {
