@@ -130,9 +130,9 @@ def test_sigkill_loses_nothing_acknowledged():
                 (pathlib.Path(store.dir()) / "kv" / name).unlink()
             (pathlib.Path(store.dir()) / "mark").unlink()
             store.start()
-            wait_for(lambda: store.ctl("status", check=False).returncode == 0)
-            assert json.loads(store.ctl("status", "-o", "json").stdout)["revision"] == revision
+            # The read waits until the log is applied. `status` does not wait.
             assert store.all("/crash/00/last") == before
+            assert json.loads(store.ctl("status", "-o", "json").stdout)["revision"] == revision
             check_all(store, acked)
         finally:
             if writers and writers.poll() is None:

@@ -1,6 +1,5 @@
 """Three stores under eight writers: members are killed and frozen at random moments, one or all at once; whatever was acknowledged is there, and all have the
 same state. ORCA_CRASHES=300 for the long run (default: 10); ORCA_SEED for another order of events."""
-import json
 import os
 import random
 import signal
@@ -70,7 +69,7 @@ def test_nothing_acknowledged_is_lost():
                 wait_for(lambda n=before: sum(len(a) for a in acked.values()) > n, 30, message="a write after the disturbance")
             writers.terminate()
             reader.join(10)
-        revision = json.loads(stores.leader().ctl("status", "-o", "json").stdout)["revision"]
+        revision = stores.leader().json("range", "/")["revision"]
         check_all(Reader(stores.leader()), acked)
         for member in stores.members:
             wait_for(lambda m=member: m.json("status")["revision"] >= revision, 20, message=f"{member.name} has caught up")
