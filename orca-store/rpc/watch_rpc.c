@@ -126,17 +126,40 @@ static void greet(void *arg, struct watcher *watcher) {
     rpc->ahead++;
 }
 
-void watch_rpc_changed(struct watch_rpc *rpc, bool compacted) {
+/* catch_up() replays the unpublished revisions to the watcher, or fails the watch if they were compacted. */
+static void fall_behind(void *arg, struct watcher *watcher) {
+  struct watch_rpc *rpc = arg;
+  if (!watch_is_live(watcher) || watch_next(watcher) > kv_state(store_kv(rpc->store))->revision)
+    return;
+
+  watch_caught_up(watcher, rpc->published + 1, false);
+  start_lagging(watch_owner(watcher));
+}
+
+static void publish(struct watch_rpc *rpc, uint64_t revision) {
   struct err err;
+  uint64_t next;
+  int rc = kv_history(store_kv(rpc->store), rpc->published + 1, revision, SIZE_MAX, publish_one, rpc, &next, &err);
+  rpc->published = next - 1;
+  if (rc == 0)
+    return;
+
+  store_check(rpc->store, &err);
+
+  /* The leader's snapshot, or a compaction in the same batch, can remove revisions before they are published. */
+  if (err.code == ERR_COMPACTED) {
+    watch_each(rpc->watches, fall_behind, rpc);
+    rpc->published = revision;
+  }
+}
+
+void watch_rpc_changed(struct watch_rpc *rpc, bool compacted) {
   uint64_t revision = kv_state(store_kv(rpc->store))->revision;
   if (watch_count(rpc->watches) == 0)
     rpc->published = revision;
-  if (rpc->published < revision) {
-    uint64_t next;
-    if (kv_history(store_kv(rpc->store), rpc->published + 1, revision, SIZE_MAX, publish_one, rpc, &next, &err) < 0)
-      store_check(rpc->store, &err);
-    rpc->published = next - 1;
-  }
+  if (rpc->published < revision)
+    publish(rpc, revision);
+
   if (rpc->ahead) {
     rpc->ahead = 0;
     watch_each(rpc->watches, greet, rpc);
