@@ -281,7 +281,7 @@ void backup_command_init(struct backup_command *c, const Node__BackupTask *task,
   c->env[0] = xstrdup("PATH=/usr/local/bin:/usr/bin:/bin");
   switch (step->kind) {
   case STEP(COPY_STATE):
-    add_words(c, "orca-storectl -c /volumes/cluster/node.toml snapshot save /volumes/cluster/state.snapshot");
+    add_words(c, "orca-storectl -c /volumes/cluster/node.toml --timeout 60 snapshot save --require-quorum /volumes/cluster/state.snapshot");
     break;
   case STEP(FIND_FILES):
     add_words(c, "stat --format=%W:%Y:%n /dev");

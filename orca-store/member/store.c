@@ -89,6 +89,8 @@ void store_status(struct store *s, Store__StatusReply *r) {
   store_leadership(s, r);
   PB_SET(r, commit_index, raft_commit(s->raft));
   PB_SET(r, applied_index, st->applied_index);
+  PB_SET(r, last_index, raft_last_index(s->raft));
+  PB_SET(r, last_term, raft_term_at(s->raft, raft_last_index(s->raft)));
   PB_SET(r, revision, st->revision);
   PB_SET(r, compact_revision, st->compact_revision);
   PB_SET(r, db_size, size);

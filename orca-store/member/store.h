@@ -66,9 +66,9 @@ bool store_keep_alive(struct store *s, uint64_t id, uint64_t *ret_ttl_ms);
 int64_t store_lease_left_ms(struct store *s, uint64_t id);
 
 /* Copies the map to an unlinked file, on a thread. done gets the descriptor, which it must close, or -1 with err. ERR_BUSY: another copy is
- * running. */
+ * running. With whole_log, the copy also includes the log entries that the map lacks, committed or not. */
 typedef void store_copy_fn(void *arg, int fd, const struct err *err);
-int store_copy(struct store *s, store_copy_fn *done, void *arg, struct err *err);
+int store_copy(struct store *s, bool whole_log, store_copy_fn *done, void *arg, struct err *err);
 
 /* Messages of other members: the caller has checked who sent them. wire: the same message. */
 void store_receive(struct store *s, const struct raft_msg *msg, const Raft__Message *wire);

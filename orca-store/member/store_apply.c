@@ -4,17 +4,18 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define BATCH_ENTRIES 2048u
 #define SPACE_AGAIN_NS (250 * NS_PER_MS)
 
-static int apply_entries(struct store *s, uint64_t first, size_t n, struct kv_result *results, struct err *err) {
+static int apply_entries(struct store *s, struct kv *kv, uint64_t first, size_t n, struct kv_result *results, struct err *err) {
   size_t bytes = 0, next = 0;
   for (size_t i = 0; i < n; i++) {
     const struct proposal *p = proposal_of(&s->proposals.waiting, first + i, &next);
     bytes += p ? p->len : 4096;
   }
-  if (kv_begin(s->kv, bytes, n, err) < 0)
+  if (kv_begin(kv, bytes, n, err) < 0)
     return -1;
   next = 0;
   for (size_t i = 0; i < n; i++) {
@@ -36,10 +37,10 @@ static int apply_entries(struct store *s, uint64_t first, size_t n, struct kv_re
         len = entry.len;
       }
     }
-    if (kv_apply(s->kv, first + i, term, data, len, &results[i], err) < 0)
+    if (kv_apply(kv, first + i, term, data, len, &results[i], err) < 0)
       return -1;
   }
-  return kv_commit(s->kv, err);
+  return kv_commit(kv, err);
 }
 
 static void free_results(struct kv_result *results, size_t n) {
@@ -47,6 +48,25 @@ static void free_results(struct kv_result *results, size_t n) {
     if (results[i].reply)
       store__reply__free_unpacked(results[i].reply, NULL);
   free(results);
+}
+
+int store_apply_whole_log(struct store *s, struct kv *copy, struct err *err) {
+  assert(copy != s->kv);
+
+  uint64_t last = dlog_last(s->log);
+  while (kv_state(copy)->applied_index < last) {
+    uint64_t applied = kv_state(copy)->applied_index;
+    size_t n = (size_t)MIN(last - applied, BATCH_ENTRIES);
+    struct kv_result *results = xcalloc(n, sizeof *results);
+    int rc = apply_entries(s, copy, applied + 1, n, results, err);
+    free_results(results, n);
+
+    if (rc < 0) {
+      kv_abort(copy);
+      return -1;
+    }
+  }
+  return 0;
 }
 
 static size_t batch_size(struct store *s) {
@@ -69,7 +89,7 @@ static bool apply_batch(struct store *s) {
   assert(n > 0); /* cannot be 0: there are committed entries, and the limit is above 0 */
   struct kv_result *results = xcalloc(n, sizeof *results);
   uint64_t revision = kv_state(s->kv)->revision;
-  if (apply_entries(s, first, n, results, &err) < 0) {
+  if (apply_entries(s, s->kv, first, n, results, &err) < 0) {
     kv_abort(s->kv);
     free_results(results, n);
     if (err.code != ERR_NO_SPACE) {

@@ -24,7 +24,7 @@ struct store_job { /* a task of the snapshot thread */
   enum { JOB_COPY, JOB_COPY_OUT, JOB_COMMIT, JOB_TAKE } kind;
   char path[SNAPSHOT_PATH_MAX];
   struct snapshot_meta meta;
-  int fd;
+  bool whole_log; /* see store_copy() */
   bool failed;
   struct err err;
   store_copy_fn *done;
@@ -156,6 +156,9 @@ void snapshot_receive_stop(struct store *s);
 bool snapshot_is_installing(const char *dir);
 void snapshot_installed(const char *dir);
 
+/* snapshot_replay.c: replaces the copy of the map at path with one that includes the whole log. Blocks the loop. */
+int snapshot_replay(struct store *s, const char *path, struct err *err);
+
 /* store_messages.c */
 void store_messages_send(struct store *s); /* those of the last step; call it after the step's write */
 void store_messages_synced(struct store *s, uint64_t ticket);
@@ -174,6 +177,8 @@ void store_check_serving(struct store *s);
 /* Applies one batch of committed entries; the next round of the loop goes on, so that heartbeats are sent in between. */
 void store_apply(struct store *s);
 bool store_apply_pending(const struct store *s);
+/* Applies the rest of the log, committed or not, to a copy of the map. */
+int store_apply_whole_log(struct store *s, struct kv *copy, struct err *err);
 bool store_trim(struct store *s); /* deletes some compacted history. Returns true when there may be more */
 
 /* store_leader.c */

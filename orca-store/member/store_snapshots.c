@@ -16,16 +16,6 @@
 
 static void job_ended(void *arg);
 
-static int copy_out(struct store_job *job, struct kv *kv) {
-  if (kv_copy(kv, job->path, &job->err) < 0)
-    return -1;
-  job->fd = open(job->path, O_RDONLY | O_CLOEXEC);
-  if (job->fd < 0)
-    return err_errno(&job->err, errno, "%s", job->path);
-  unlink(job->path);
-  return 0;
-}
-
 /* Read index and revision from the copy itself: the map may have changed before the thread started. */
 static int copy_for_snapshot(struct store_job *job, struct kv *kv) {
   struct kv_state state;
@@ -46,7 +36,7 @@ static void *work(void *arg) {
     rc = copy_for_snapshot(job, s->kv);
     break;
   case JOB_COPY_OUT:
-    rc = copy_out(job, s->kv);
+    rc = kv_copy(s->kv, job->path, &job->err);
     break;
   case JOB_COMMIT:
     rc = snapshot_commit(disk_posix(), s->snap_dir, job->path, &job->meta, NULL, &job->err);
@@ -78,7 +68,7 @@ static void snapshot_failed(struct store *s, const struct err *err) {
 
 static void begin_snapshot(struct store *s) {
   struct err err;
-  s->snapshots.job = (struct store_job){.kind = JOB_COPY, .fd = -1};
+  s->snapshots.job = (struct store_job){.kind = JOB_COPY};
   if (snapshot_begin(disk_posix(), s->snap_dir, s->snapshots.job.path, &err) < 0 || start_job(s, &err) < 0)
     snapshot_failed(s, &err);
   else
@@ -135,6 +125,15 @@ static void snapshot_made(struct store *s) {
   store_step(s, &ev);
 }
 
+/* Returns the descriptor of a client's copy, or -1 with the job's error. */
+static int open_copy(struct store *s, struct store_job *job) {
+  if (job->failed || (job->whole_log && snapshot_replay(s, job->path, &job->err) < 0))
+    return -1;
+
+  int fd = open(job->path, O_RDONLY | O_CLOEXEC);
+  return fd < 0 ? err_errno(&job->err, errno, "%s", job->path) : fd;
+}
+
 static void job_ended(void *arg) {
   struct store *s = arg;
   if (!s->snapshots.runs)
@@ -145,9 +144,9 @@ static void job_ended(void *arg) {
   if (s->stopping)
     return;
   if (job->kind == JOB_COPY_OUT) {
-    store_copy_fn *done = job->done;
-    job->done = NULL;
-    done(job->arg, job->failed ? -1 : job->fd, job->failed ? &job->err : NULL);
+    int fd = open_copy(s, job);
+    unlink(job->path);
+    job->done(job->arg, fd, fd < 0 ? &job->err : NULL);
   } else if (job->failed) {
     snapshot_failed(s, &job->err);
   } else if (job->kind == JOB_TAKE) {
@@ -159,17 +158,17 @@ static void job_ended(void *arg) {
   }
 }
 
-int store_copy(struct store *s, store_copy_fn *done, void *arg, struct err *err) {
+int store_copy(struct store *s, bool whole_log, store_copy_fn *done, void *arg, struct err *err) {
   if (s->snapshots.runs)
     return err_set(err, ERR_BUSY, "a snapshot is in progress: try again");
-  s->snapshots.job = (struct store_job){.kind = JOB_COPY_OUT, .fd = -1, .done = done, .arg = arg};
+  s->snapshots.job = (struct store_job){.kind = JOB_COPY_OUT, .whole_log = whole_log, .done = done, .arg = arg};
   if (snapshot_begin(disk_posix(), s->snap_dir, s->snapshots.job.path, err) < 0)
     return -1;
   return start_job(s, err);
 }
 
 int store_snapshots_take(struct store *s, const char *path, const struct snapshot_meta *meta, struct err *err) {
-  s->snapshots.job = (struct store_job){.kind = JOB_TAKE, .fd = -1, .meta = *meta};
+  s->snapshots.job = (struct store_job){.kind = JOB_TAKE, .meta = *meta};
   snprintf(s->snapshots.job.path, sizeof s->snapshots.job.path, "%s", path);
   return start_job(s, err);
 }
@@ -188,6 +187,6 @@ void store_snapshots_stop(struct store *s) {
   pthread_join(s->snapshots.worker, NULL);
   s->snapshots.runs = false;
   loop_post_cancel(s->loop, job_ended, s); /* cancel the posted message: it refers to the store */
-  if (s->snapshots.job.fd >= 0)
-    close(s->snapshots.job.fd);
+  if (s->snapshots.job.kind == JOB_COPY_OUT)
+    unlink(s->snapshots.job.path);
 }

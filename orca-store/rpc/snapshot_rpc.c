@@ -84,14 +84,14 @@ static void sending_ready(void *arg) {
     send_on(s);
 }
 
-void snapshot_rpc_send(struct store *store, struct bus_call *call) {
+void snapshot_rpc_send(struct store *store, struct bus_call *call, const Store__Snapshot *request) {
   static const struct bus_answer_ops ops = {.cancelled = sending_cancelled, .ready = sending_ready};
   struct err err;
   struct sending *s = xcalloc(1, sizeof *s);
   s->chunk = xmalloc(SNAPSHOT_CHUNK);
   s->call = call;
   s->fd = -1;
-  if (store_copy(store, copy_made, s, &err) < 0) {
+  if (store_copy(store, PB_GET(request, whole_log, false), copy_made, s, &err) < 0) {
     sending_free(s);
     bus_fail(call, &err);
     return;

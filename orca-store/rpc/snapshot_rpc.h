@@ -6,6 +6,6 @@
 #include "orca-store/member/store.h"
 
 /* Creates the copy and sends it. Always answers the call, also on failure. */
-void snapshot_rpc_send(struct store *store, struct bus_call *call);
+void snapshot_rpc_send(struct store *store, struct bus_call *call, const Store__Snapshot *request);
 
 #endif

@@ -410,7 +410,7 @@ static void serve(struct store_rpc *rpc, struct bus_call *call, enum acl_role ro
     reply_status(rpc, call);
     break;
   case STORE__CALL__BODY_SNAPSHOT:
-    snapshot_rpc_send(rpc->store, call);
+    snapshot_rpc_send(rpc->store, call, q->snapshot);
     break;
   case STORE__CALL__BODY_LOG_LEVEL:
     call_set_log_level(call, q->log_level);

@@ -15,10 +15,11 @@ static int show_status(struct sctl *ctl, const Store__Reply *reply) {
     printf("{\"node\":\"%s\",\"backend\":\"%s\",\"version\":\"%s\",\"leader\":%s,\"leader_node\":\"%s\",\"term\":%" PRIu64
            ",\"commit_index\":%" PRIu64 ",\"applied_index\":%" PRIu64 ",\"revision\":%" PRIu64 ",\"compact_revision\":%" PRIu64
            ",\"db_size\":%" PRIu64 ",\"db_used\":%" PRIu64 ",\"log_size\":%" PRIu64 ",\"keys\":%" PRIu64 ",\"watchers\":%u,\"refused\":%" PRIu64
-           ",\"fault\":",
+           ",\"last_index\":%" PRIu64 ",\"last_term\":%" PRIu64 ",\"fault\":",
            PB_STR(s->node), PB_STR(s->backend), PB_STR(s->version), PB_GET(s, leader, 0) ? "true" : "false", PB_STR(s->leader_node),
            PB_GET(s, term, 0), PB_GET(s, commit_index, 0), PB_GET(s, applied_index, 0), PB_GET(s, revision, 0), PB_GET(s, compact_revision, 0),
-           PB_GET(s, db_size, 0), PB_GET(s, db_used, 0), PB_GET(s, log_size, 0), PB_GET(s, keys, 0), PB_GET(s, watchers, 0), PB_GET(s, refused, 0));
+           PB_GET(s, db_size, 0), PB_GET(s, db_used, 0), PB_GET(s, log_size, 0), PB_GET(s, keys, 0), PB_GET(s, watchers, 0), PB_GET(s, refused, 0),
+           PB_GET(s, last_index, 0), PB_GET(s, last_term, 0));
     ProtobufCBinaryData fault = {strlen(PB_STR(s->fault)), (uint8_t *)(uintptr_t)PB_STR(s->fault)};
     sctl_print_json_bytes(stdout, &fault);
     printf("}\n");
@@ -30,6 +31,8 @@ static int show_status(struct sctl *ctl, const Store__Reply *reply) {
          PB_STR(s->node), PB_GET(s, leader, 0) ? " (leader)" : "", PB_STR(s->backend), PB_STR(s->version), PB_GET(s, term, 0),
          PB_GET(s, commit_index, 0), PB_GET(s, applied_index, 0), PB_GET(s, revision, 0), PB_GET(s, compact_revision, 0), PB_GET(s, keys, 0),
          PB_GET(s, watchers, 0), PB_GET(s, db_size, 0) >> 10, PB_GET(s, db_used, 0) >> 10, PB_GET(s, log_size, 0) >> 10, PB_GET(s, refused, 0));
+  if (s->has_last_index)
+    printf("last entry term %" PRIu64 ", index %" PRIu64 "\n", s->last_term, s->last_index);
   if (s->fault)
     printf("fault      %s\n", s->fault);
   return s->fault ? 1 : 0;
@@ -202,14 +205,20 @@ static void on_saved(void *arg, const struct err *err) {
 /* The store's own copy of its map. */
 static int save_map(struct sctl *ctl, struct saving *s) {
   struct err err;
-  int64_t until = loop_now(ctl->loop) + ctl->timeout_ns;
-  while (!storec_is_up(ctl->store) && loop_now(ctl->loop) < until)
-    if (loop_once(ctl->loop, 50 * NS_PER_MS, &err) < 0)
-      break;
+  int current = sctl_catch_up(ctl, &err);
+  if (current < 0 || (!current && ctl->require_quorum))
+    return sctl_fail(&err);
+
+  if (!current)
+    fprintf(stderr,
+            "orca-storectl: warning: no quorum. The snapshot contains this master's whole log, but no changes that only other masters have\n");
+
   Store__Call call = STORE__CALL__INIT;
   Store__Snapshot q = STORE__SNAPSHOT__INIT;
+  PB_SET(&q, whole_log, !current);
   call.body_case = STORE__CALL__BODY_SNAPSHOT;
   call.snapshot = &q;
+  ctl->done = false;
   struct storec_stream *stream = storec_stream_new(ctl->store, &call, on_chunk, on_saved, s);
   int rc = sctl_wait(ctl);
   storec_stream_free(stream);

@@ -30,7 +30,7 @@ static const struct verb {
     {"transfer", "[NAME]", "transfer leadership to another member", sctl_transfer, false},
     {"keys", "save FILE | load FILE", "export all keys to a file, or import them into an empty store with any backend", sctl_keys, false},
     {"migrate", "NEW.toml", "copy the state to or from etcd, as configured by [store] in NEW.toml", sctl_migrate, false},
-    {"snapshot", "save FILE | restore FILE",
+    {"snapshot", "save FILE [--require-quorum] | restore FILE",
      "save or restore a consistent snapshot. To restore, the store must be stopped and empty; with etcd, the store must be running and etcd must "
      "contain no keys for this cluster",
      sctl_snapshot, false},
@@ -211,6 +211,7 @@ enum {
   OPT_TIMEOUT,
   OPT_LEASE,
   OPT_FORCE,
+  OPT_REQUIRE_QUORUM,
   OPT_VERSION
 };
 
@@ -236,6 +237,7 @@ static int read_options(struct sctl *ctl, int argc, char **argv, const char **fi
                                           {"timeout", required_argument, NULL, OPT_TIMEOUT},
                                           {"lease", required_argument, NULL, OPT_LEASE},
                                           {"force", no_argument, NULL, OPT_FORCE},
+                                          {"require-quorum", no_argument, NULL, OPT_REQUIRE_QUORUM},
                                           {"version", no_argument, NULL, OPT_VERSION},
                                           {"help", no_argument, NULL, 'h'},
                                           {NULL, 0, NULL, 0}};
@@ -274,6 +276,9 @@ static int read_options(struct sctl *ctl, int argc, char **argv, const char **fi
       break;
     case OPT_FORCE:
       ctl->force = true;
+      break;
+    case OPT_REQUIRE_QUORUM:
+      ctl->require_quorum = true;
       break;
     case OPT_READS:
       ctl->reads = true;

@@ -13,7 +13,7 @@
 
 struct sctl {
   /* Options. */
-  bool json, prefix, keys_only, serializable, reads, force;
+  bool json, prefix, keys_only, serializable, reads, force, require_quorum;
   uint64_t revision, limit, clients, outstanding, total, value_size, lease;
   int64_t timeout_ns;
   int argc; /* what follows the verb */
@@ -44,6 +44,9 @@ int sctl_keys_save(struct sctl *ctl, sctl_keep_fn *keep, void *arg, uint64_t *re
 typedef int sctl_txn_fn(struct sctl *ctl, void *arg, const Store__Call *txn); /* takes some keys; an exit code */
 int sctl_keys_load(struct sctl *ctl, FILE *file, uint64_t size, sctl_txn_fn *take, void *arg, uint64_t *ret_count);
 int sctl_keys_send(struct sctl *ctl, FILE *file, uint64_t size); /* into the running store, which must be empty; prints how many */
+
+/* Waits until the local member has applied every committed write. Returns 1 then, 0 with err if no leader confirms them, or -1. */
+int sctl_catch_up(struct sctl *ctl, struct err *err);
 
 int sctl_range(struct sctl *ctl);
 int sctl_put(struct sctl *ctl);

@@ -35,6 +35,11 @@ class Member:
         self.process.send_signal(signo)
         return self.process.wait(20)
 
+    def cut_power(self):
+        """The next start finds another boot ID, and rebuilds the map."""
+        self.kill()
+        (self.dir() / "mark").write_text("boot 00000000-0000-0000-0000-000000000000 running\n")
+
     def close(self):
         if self.process and self.process.poll() is None:
             self.process.kill()
