@@ -113,6 +113,9 @@ bool ledger_add_container(Model__ImageVolumes *ledger, const json_t *container, 
 }
 
 bool ledger_note_instance(Model__ImageVolumes *ledger, const char *container, int64_t created_ms) {
+  if (!*container) /* Docker's error response has no ID, and would match every volume without a container */
+    return false;
+
   bool changed = false;
   for (size_t i = 0; i < ledger->n_list; i++) {
     Model__ImageVolume *volume = ledger->list[i];

@@ -78,12 +78,22 @@ static void test_the_instances_creation_time_only_increases(void **state) {
   assert_int_equal(volume->instance_created_ms, NOW);
 }
 
+static void test_an_empty_container_id_matches_no_volume(void **state) {
+  (void)state;
+  AUTO_PB Model__ImageVolumes *ledger = pb_new(&model__image_volumes__descriptor);
+  const Model__ImageVolume *volume = ledger_add(ledger, NAME("1"));
+
+  assert_false(ledger_note_instance(ledger, "", NOW));
+  assert_false(volume->has_instance_created_ms);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_container_of_an_earlier_process_is_listed),
       cmocka_unit_test(test_only_retired_volumes_without_a_record_expire),
       cmocka_unit_test(test_only_jobs_have_a_limited_number),
       cmocka_unit_test(test_the_instances_creation_time_only_increases),
+      cmocka_unit_test(test_an_empty_container_id_matches_no_volume),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
