@@ -12,7 +12,8 @@ bool volumes_migrate(struct volume_edit *edit);
 /* Adds the unknown copies of a node as old ones. A report never makes a copy count for a volume that has a record; a volume without one is lost
  * until somebody chooses the copy, unless it is on a master. */
 void volumes_adopt_found(struct volume_edit *edit, const Model__NodeStatus *status);
-/* Returns whether a node reports a copy that volumes_adopt_found() has yet to record. A hold must not end then: that copy may be the one in use. */
+/* Returns whether a node reports a copy that volumes_adopt_found() has not recorded yet. Such a copy may have the newest data, so the
+ * recovery hold must continue until the copy is recorded. */
 bool volumes_await_adoption(const struct api_cache *cache);
 
 /* Holds a cluster whose state was restored: see cluster_is_held(). Its records may be older than what the nodes have. */
