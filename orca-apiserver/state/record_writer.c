@@ -1,6 +1,7 @@
 #include "orca-apiserver/state/record_writer.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "common/bus/pb.h"
 #include "common/log.h"
@@ -12,6 +13,29 @@
 
 int64_t writer_now_ms(const struct record_writer *writer) {
   return loop_wall(writer->loop) / NS_PER_MS;
+}
+
+static bool deletes_key(const struct storec_txn *txn, const char *key) {
+  const Store__TxnRequest *request = storec_txn_request(txn);
+  size_t len = strlen(key);
+
+  for (size_t i = 0; i < request->n_success; i++) {
+    const Store__Op *op = request->success[i];
+    if (op->op_case == STORE__OP__OP_DELETE_RANGE && op->delete_range->key.len == len && memcmp(op->delete_range->key.data, key, len) == 0)
+      return true;
+  }
+  return false;
+}
+
+/* Trims once per transaction. A repeated delete only replaces the earlier one, but searches the whole transaction for it. */
+static void trim_history(const struct api_cache *cache, struct storec_txn *txn) {
+  size_t count;
+  const struct api_smap_entry *old = api_cache_all(cache, API_HISTORY_APISERVER, &count);
+  if (count <= API_HISTORY_MAX || deletes_key(txn, old[0].key))
+    return;
+
+  for (size_t i = 0; i < TRIM_AT_ONCE && i + API_HISTORY_MAX < count; i++)
+    storec_delete(txn, old[i].key);
 }
 
 void writer_event(struct record_writer *writer, struct storec_txn *txn, const Model__Event *event) {
@@ -28,10 +52,7 @@ void writer_event_once(struct record_writer *writer, struct storec_txn *txn, con
     return;
 
   storec_put_message(txn, key, &event->base, 0);
-  size_t count;
-  const struct api_smap_entry *old = api_cache_all(writer->cache, API_HISTORY_APISERVER, &count);
-  for (size_t i = 0; i < TRIM_AT_ONCE && i + API_HISTORY_MAX < count; i++)
-    storec_delete(txn, old[i].key);
+  trim_history(writer->cache, txn);
 }
 
 void writer_service_event_v(struct record_writer *writer, struct storec_txn *txn, const char *actor, const char *kind, const char *project,

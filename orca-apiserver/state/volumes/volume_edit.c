@@ -12,6 +12,7 @@
 #include "orca-apiserver/state/json_out.h"
 
 #define RECORDS_AT_ONCE 200u
+#define OPS_AT_ONCE 1000u /* of a transaction's 10,000 operations; one record can cause an event for each of its copies */
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
 
 struct volume_edit volume_edit_begin(struct record_writer *writer, struct storec_txn *txn, const char *by) {
@@ -48,7 +49,7 @@ bool volume_edit_has(const struct volume_edit *edit, const char *project, const 
 }
 
 bool volume_edit_is_full(const struct volume_edit *edit) {
-  return edit->records.count >= RECORDS_AT_ONCE;
+  return edit->records.count >= RECORDS_AT_ONCE || storec_txn_ops(edit->txn) >= OPS_AT_ONCE;
 }
 
 bool volume_edit_end(struct volume_edit *edit) {

@@ -15,6 +15,7 @@
 #define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name
 #define PHASE(name) MODEL__VOLUME_PHASE__VOLUME_PHASE_##name
 #define DAY_MS INT64_C(86400000)
+#define STORE_OPS_MAX 10000
 
 static int64_t now;
 static struct api_smap seen;
@@ -536,6 +537,81 @@ static void a_reported_copy_awaits_adoption_only_if_it_can_be_recorded(void **st
   assert_int_equal(data(w)->n_copies, 65);
 }
 
+static void overfill_history(struct world *w) {
+  Model__Event event = MODEL__EVENT__INIT;
+  char key[KEY_MAX];
+
+  for (uint32_t i = 0; i < API_HISTORY_MAX + 100; i++) {
+    key_event(key, KEY_HISTORY_APISERVER, 1, i);
+    put(w, key, &event.base);
+  }
+}
+
+static void report_unknown_volumes(struct world *w, const char *node, unsigned volumes, unsigned copies_each) {
+  AUTO_PB Model__NodeVolumes *storage = pb_new(&model__node_volumes__descriptor);
+  size_t capacity = 0;
+
+  for (unsigned i = 0; i < volumes * copies_each; i++) {
+    Model__FoundCopy *found = pb_new(&model__found_copy__descriptor);
+    found->name = xasprintf("-1-%u-shop.v%u", 10000 + i, i / copies_each);
+    found->volume = xasprintf("shop/v%u", i / copies_each);
+    ARRAY_PUSH(storage->copies, storage->n_copies, capacity) = found;
+  }
+
+  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
+  status.storage = storage;
+  put_node(w, node, NULL, NULL);
+  put_node_status(w, node, &status);
+}
+
+static void expect_adoption_within_the_stores_limit(struct world *w) {
+  assert_true(volumes_await_adoption(&w->api.cache));
+
+  for (int round = 0; volumes_await_adoption(&w->api.cache); round++) {
+    assert_true(round < 20);
+    struct volume_edit edit = begin(w);
+    volumes_reconcile(&edit, &seen);
+    volume_edit_end(&edit);
+
+    assert_in_range(storec_txn_ops(edit.txn), 1, STORE_OPS_MAX);
+    api_commit(&w->api, edit.txn, api_ignore_commit, NULL);
+  }
+}
+
+static void many_volumes_are_adopted_with_a_full_history(void **state) {
+  struct world *w = *state;
+  put_ready(w, NULL);
+  overfill_history(w);
+
+  report_unknown_volumes(w, "n3", 400, 1);
+  expect_adoption_within_the_stores_limit(w);
+}
+
+static void many_copies_of_few_volumes_are_adopted(void **state) {
+  struct world *w = *state;
+  put_ready(w, NULL);
+
+  report_unknown_volumes(w, "n3", 170, 20);
+  report_unknown_volumes(w, "n4", 170, 20);
+  report_unknown_volumes(w, "n5", 170, 20);
+  expect_adoption_within_the_stores_limit(w);
+}
+
+static void a_transaction_trims_the_history_once(void **state) {
+  struct world *w = *state;
+  struct storec_txn *txn = storec_txn_new();
+  overfill_history(w);
+
+  for (int i = 0; i < 3; i++)
+    writer_service_event(&w->api.writer, txn, NULL, "volume.created", "shop", "db", "event %d", i);
+
+  /* Repeated deletes would have moved behind the last event. */
+  const Store__TxnRequest *request = storec_txn_request(txn);
+  assert_int_equal(request->n_success, 3 + 64);
+  assert_int_equal(request->success[request->n_success - 1]->op_case, STORE__OP__OP_PUT);
+  storec_txn_free(txn);
+}
+
 static bool init_job_runs(struct world *w) {
   char key[KEY_MAX];
   Model__JobState succeeded = MODEL__JOB_STATE__INIT;
@@ -651,6 +727,9 @@ int main(void) {
       IN_WORLD(the_storage_of_a_driver_is_saved_before_it_is_written),
       IN_WORLD(a_copy_in_use_outlives_a_state_from_before_its_move),
       IN_WORLD(a_reported_copy_awaits_adoption_only_if_it_can_be_recorded),
+      IN_WORLD(many_volumes_are_adopted_with_a_full_history),
+      IN_WORLD(many_copies_of_few_volumes_are_adopted),
+      IN_WORLD(a_transaction_trims_the_history_once),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
