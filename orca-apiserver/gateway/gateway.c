@@ -1,6 +1,5 @@
 #include "orca-apiserver/gateway/gateway.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -226,12 +225,9 @@ struct bus_conn *gateway_agent(const struct gateway *g, const char *node) {
   return gw_peers_conn(&g->peers, GW_AGENT, node);
 }
 
-int64_t gateway_agent_connected_ms(const struct gateway *g, const char *node) {
-  struct bus_conn *conn = gateway_agent(g, node);
-  assert(conn);
-
-  const struct gw_peer *p = bus_conn_data(conn);
-  return (loop_now(g->api->loop) - p->connected_at) / NS_PER_MS;
+int64_t gateway_agent_known_ms(const struct gateway *g, const char *node) {
+  const int64_t *since = api_smap_get(&g->peers.agents_since, node);
+  return since ? (loop_now(g->api->loop) - *since) / NS_PER_MS : -1;
 }
 
 struct bus_conn *gateway_proxy(const struct gateway *g, const char *node) {

@@ -36,8 +36,8 @@ struct bus_conn *gateway_agent(const struct gateway *g, const char *node);
 struct bus_conn *gateway_proxy(const struct gateway *g, const char *node);
 struct bus_conn *gateway_scheduler(const struct gateway *g);
 
-/* Returns how long the agent has been connected. gateway_agent() must not be NULL. */
-int64_t gateway_agent_connected_ms(const struct gateway *g, const char *node);
+/* Returns the time since the node's agent first connected to this process, or -1 if it never has. Reconnecting does not reset it. */
+int64_t gateway_agent_known_ms(const struct gateway *g, const char *node);
 
 #define GATEWAY_WATCH_EVERY (2 * NS_PER_SEC)
 #define GATEWAY_WATCH_FOR (10 * NS_PER_SEC)

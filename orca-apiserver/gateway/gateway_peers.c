@@ -340,7 +340,17 @@ size_t gw_peers_count(const struct gw_peers *peers, enum gw_role role) {
   return count;
 }
 
+static void note_first_connection(struct gw_peers *peers, const struct gw_peer *p) {
+  if (p->role != GW_AGENT || api_smap_has(&peers->agents_since, p->node))
+    return;
+
+  int64_t *since = api_smap_record(&peers->agents_since, p->node, sizeof *since);
+  *since = loop_now(peers->api->loop);
+}
+
 void gw_peers_add(struct gw_peers *peers, struct gw_peer *p) {
+  note_first_connection(peers, p);
+
   void **first = api_smap_slot(&peers->nodes, p->node);
   p->all = peers;
   p->next_of_node = *first;
@@ -372,7 +382,6 @@ struct gw_peer *gw_peer_new(struct gw_peers *peers, struct bus_conn *conn, enum 
   struct gw_peer *p = xcalloc(1, sizeof *p);
   p->conn = conn;
   p->role = role;
-  p->connected_at = loop_now(peers->api->loop);
   snprintf(p->node, sizeof p->node, "%s", node);
   snprintf(p->from, sizeof p->from, "%s", bus_peer_address(conn));
   gw_peers_add(peers, p);
@@ -396,4 +405,5 @@ void gw_peers_fini(struct gw_peers *peers) {
   api_smap_clear(&peers->nodes, NULL);
   api_smap_clear(&peers->gossip, pb_free);
   api_smap_clear(&peers->lines, free);
+  api_smap_clear(&peers->agents_since, free);
 }

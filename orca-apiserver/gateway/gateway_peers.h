@@ -24,7 +24,6 @@ struct gw_peer {
   char node[64];
   char boot[40];              /* its machine's boot, by its hello; "": an earlier release's */
   char from[BUS_ADDRESS_MAX]; /* the address that it has connected from; "": not known */
-  int64_t connected_at;       /* by loop_now() */
   bool is_copy;               /* its hello was refused, since another machine is connected with its key */
   int64_t copied_at;          /* when another machine with the same key was refused first; 0: never */
   bool copy_reported;         /* an event says so */
@@ -49,11 +48,12 @@ struct gw_peers {
   const struct api *api;           /* borrowed */
   const struct route_table *table; /* the routes for proxies; borrowed */
   struct gw_peer *list;
-  struct api_smap nodes;  /* node → the first of its peers */
-  struct api_smap lines;  /* peer → struct gw_lines *, how much the log has had of its comings and goings */
-  struct api_smap gossip; /* gossip_groups.h */
-  bool behind;            /* a peer may have a newer state than this master */
-  int64_t watched_until;  /* figures come faster until then */
+  struct api_smap nodes;        /* node → the first of its peers */
+  struct api_smap lines;        /* peer → struct gw_lines *, how much the log has had of its comings and goings */
+  struct api_smap gossip;       /* gossip_groups.h */
+  struct api_smap agents_since; /* node → int64_t *, loop_now() at its agent's first connection */
+  bool behind;                  /* a peer may have a newer state than this master */
+  int64_t watched_until;        /* figures come faster until then */
 };
 
 void gw_peers_init(struct gw_peers *peers, const struct api *api, const struct route_table *table);

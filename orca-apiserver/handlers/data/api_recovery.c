@@ -1,5 +1,6 @@
 /* GET and POST /recovery: the plan for the volumes of a restored cluster, and the end of its hold. */
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -22,9 +23,14 @@
 
 #define NODES_WAIT_MS 15000  /* an agent tries to connect every second, and reports within five */
 #define DOUBT_WAIT_MS 120000 /* for a node that neither reports its volumes nor counts as unreachable; they are kept after that */
+#define WAIT_TEXT_MAX 128
 
 static bool is_silent(const struct api *api, const char *node) {
   return !api->gateway || !gateway_agent(api->gateway, node);
+}
+
+static int64_t agent_known_ms(const struct api *api, const char *node) {
+  return api->gateway ? gateway_agent_known_ms(api->gateway, node) : -1;
 }
 
 /* The restored state has each node as it was before the loss, until the node reports or its node_ttl is over. */
@@ -36,8 +42,9 @@ static bool waits_for_node(const struct api *api, const char *node) {
   if (!silent && ready && status->storage && status->storage->listed)
     return false;
 
-  if (!silent)
-    waited = MIN(waited, gateway_agent_connected_ms(api->gateway, node));
+  int64_t known_ms = agent_known_ms(api, node);
+  if (known_ms >= 0)
+    waited = MIN(waited, known_ms);
 
   bool cannot_report = silent ? !ready : ready && !status->storage; /* the latter has an earlier release */
   return waited >= 0 && waited < (cannot_report ? NODES_WAIT_MS : DOUBT_WAIT_MS);
@@ -53,14 +60,19 @@ static bool waits_for_images(const struct api *api, int64_t held_ms) {
   return false;
 }
 
-/* Of a cluster that is held. "": its plan is final. */
-static const char *waits_for(const struct api *api) {
+static const char *describe_node_wait(const struct api *api, const char *node, char text[WAIT_TEXT_MAX]) {
+  snprintf(text, WAIT_TEXT_MAX, "node %.63s%s", node, is_silent(api, node) ? ", which may still be running" : " to list its volumes");
+  return text;
+}
+
+/* Returns what the plan of a held cluster waits for, or "" if the plan is final. The result may point to `text`. */
+static const char *waits_for(const struct api *api, char text[WAIT_TEXT_MAX]) {
   const Model__StorageState *state = api_record_at(&api->cache, API_STORAGE, KEY_STORAGE, NULL);
   const Model__BackupScan *scan = api_record_at(&api->cache, API_BACKUP_SCAN, KEY_BACKUP_SCAN, NULL);
   struct api_records nodes = api_records(&api->cache, API_NODES);
   for (const Model__Node *node; (node = api_next(&nodes));)
     if (waits_for_node(api, PB_STR(node->name)))
-      return "nodes that may still be running";
+      return describe_node_wait(api, PB_STR(node->name), text);
   if (!state->recorded_ms || volumes_await_adoption(&api->cache))
     return "volume records";
   if (waits_for_images(api, state->held_ms))
@@ -210,7 +222,8 @@ static void reply(struct api_request *r, const struct api_smap *released) {
   struct recovery_plan plan = {0};
   struct api_smap ids = {0};
   bool held = cluster_is_held(cache);
-  const char *pending = held ? waits_for(r->api) : "";
+  char text[WAIT_TEXT_MAX];
+  const char *pending = held ? waits_for(r->api, text) : "";
   bool final = held && !*pending;
   if (final)
     recovery_plan(cache, &plan);
@@ -279,8 +292,12 @@ static int build_release(struct api_write *w, struct storec_txn *txn, struct err
   struct recovery_plan plan;
   if (!cluster_is_held(&w->api->cache))
     return err_set(err, ERR_CONFLICT, "the cluster is not on hold");
-  if (*waits_for(w->api))
-    return err_set(err, ERR_CONFLICT, "the plan is not final: waiting for %s. Run `orcactl backup restore --all` to continue", waits_for(w->api));
+
+  char text[WAIT_TEXT_MAX];
+  const char *pending = waits_for(w->api, text);
+  if (*pending)
+    return err_set(err, ERR_CONFLICT, "the plan is not final: waiting for %s. Run `orcactl backup restore --all` to continue", pending);
+
   recovery_plan(&w->api->cache, &plan);
   api_smap_clear(&release->restores, NULL);
   recovery_backups(&plan, &release->restores);
