@@ -1438,15 +1438,17 @@ schemas:
     additionalProperties: false
     properties:
       restores: *strings
+      ignore_nodes: *strings
 
   Recovery:
     type: object
     required: [held, waits_for, silent_nodes, problems, restores, kept_host_paths, unsaved_host_paths, unused_backups, operation, state_saved, images,
-               failed, volumes]
+               failed, volumes, unlisted_nodes]
     properties:
       held: {type: boolean}
       waits_for: {type: string}
       silent_nodes: *strings
+      unlisted_nodes: *strings
       problems: *strings
       restores: *strings
       kept_host_paths:
@@ -1502,7 +1504,7 @@ schemas:
         type: array
         items:
           type: object
-          required: [volume, action, node, backup, from, incomplete, restore_warning]
+          required: [volume, action, node, backup, from, incomplete, restore_warning, unlisted_nodes]
           properties:
             volume: {type: string}
             action: {type: string, enum: [keep, restore, anew, wait, lost, archive, replica]}
@@ -1515,6 +1517,7 @@ schemas:
             from: *time
             incomplete: {type: string}
             restore_warning: {type: string}
+            unlisted_nodes: *strings
 
   BackupUse:
     type: [object, "null"]

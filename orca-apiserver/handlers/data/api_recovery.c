@@ -19,6 +19,7 @@
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
+#include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/verification_view.h"
 
 #define NODES_WAIT_MS 15000  /* an agent tries to connect every second, and reports within five */
@@ -31,6 +32,16 @@ static bool is_silent(const struct api *api, const char *node) {
 
 static int64_t agent_known_ms(const struct api *api, const char *node) {
   return api->gateway ? gateway_agent_known_ms(api->gateway, node) : -1;
+}
+
+/* Returns whether the node is running, but the plan does not know all of its copies. An agent of an earlier release never lists them. */
+static bool is_unlisted(const struct api *api, const char *node) {
+  const Model__NodeStatus *status = api_cache_node_status(&api->cache, node);
+  if (node_is_gone(&api->cache, node))
+    return !is_silent(api, node);
+
+  bool has_connected = agent_known_ms(api, node) >= 0; /* a crash-looping agent is disconnected most of the time */
+  return has_connected && status->storage && !status->storage->listed;
 }
 
 /* The restored state has each node as it was before the loss, until the node reports or its node_ttl is over. */
@@ -92,6 +103,26 @@ static char *restore_warning(const struct api *api, const struct recovery_volume
   return xasprintf("%s%s%s", warning, *warning && mismatch ? "; " : "", PB_STR(mismatch));
 }
 
+/* A volume may have moved after the state was saved, so the records cannot rule out any node that accepts its project. */
+static bool may_have_newer_copy(const Model__Node *node, const struct recovery_volume *v) {
+  if (!node_takes_project(node, v->project))
+    return false;
+  if (!v->record)
+    return true;
+
+  bool of_another_node = *v->slot && !v->record->member && strcmp(v->slot, PB_STR(node->name)) != 0;
+  return v->record->storage == MODEL__VOLUME_STORAGE__STORAGE_DOCKER && !of_another_node;
+}
+
+/* Lists the nodes that may have an unknown copy of `v`, or of any volume if `v` is NULL. */
+static void unlisted_nodes_json(const struct api *api, const struct recovery_volume *v, struct api_json *json) {
+  struct api_records nodes = api_records(&api->cache, API_NODES);
+
+  for (const Model__Node *node; (node = api_next(&nodes));)
+    if (is_unlisted(api, PB_STR(node->name)) && (!v || may_have_newer_copy(node, v)))
+      api_json_str(json, NULL, node->name);
+}
+
 static void volume_json(const struct api *api, const char *id, const struct recovery_volume *v, struct api_json *json) {
   const struct api_cache *cache = &api->cache;
   char backup[BACKUP_ID_MAX] = "";
@@ -107,6 +138,9 @@ static void volume_json(const struct api *api, const char *id, const struct reco
   api_json_str(json, "incomplete", v->backup ? backup_gap_reason(v->backup) : "");
   AUTO_FREE char *warning = restore_warning(api, v);
   api_json_str(json, "restore_warning", warning);
+  api_json_array(json, "unlisted_nodes");
+  unlisted_nodes_json(api, v, json);
+  api_json_array_end(json);
   if (v->database) {
     assert(v->record);
     char archive[ARCHIVE_NAME_MAX];
@@ -238,6 +272,10 @@ static void reply(struct api_request *r, const struct api_smap *released) {
     if (is_silent(r->api, PB_STR(node->name)))
       api_json_str(&json, NULL, node->name);
   api_json_array_end(&json);
+  api_json_array(&json, "unlisted_nodes");
+  if (held)
+    unlisted_nodes_json(r->api, NULL, &json);
+  api_json_array_end(&json);
   api_json_strings(&json, "problems", final ? scan->problems : NULL, final ? scan->n_problems : 0);
   api_json_array(&json, "volumes");
   for (size_t i = 0; i < plan.volumes.count; i++)
@@ -279,12 +317,33 @@ void api_get_recovery(struct api_request *r) {
 
 struct release {
   json_t *confirmed; /* the restores that the caller has seen; NULL: any */
+  json_t *ignored;   /* the unlisted nodes that the caller accepts; NULL: none */
   struct api_smap restores;
 };
 
 static bool is_confirmed(const struct release *release) {
   json_each(id, release->confirmed) if (!api_smap_has(&release->restores, json_as_text(id))) return false;
   return !release->confirmed || json_array_size(release->confirmed) == release->restores.count;
+}
+
+static bool is_ignored(const struct release *release, const char *node) {
+  json_each(name, release->ignored) {
+    if (strcmp(json_as_text(name), node) == 0)
+      return true;
+  }
+  return false;
+}
+
+static int check_unlisted_nodes(const struct api *api, const struct release *release, struct err *err) {
+  struct api_records nodes = api_records(&api->cache, API_NODES);
+
+  for (const Model__Node *node; (node = api_next(&nodes));)
+    if (is_unlisted(api, PB_STR(node->name)) && !is_ignored(release, PB_STR(node->name)))
+      return err_set(err, ERR_CONFLICT,
+                     "node %.63s has not listed its volumes and may have newer data: repair its Docker or agent, then run "
+                     "`orcactl backup restore --all`. To continue without that data, add --force",
+                     node->name);
+  return 0;
 }
 
 static int build_release(struct api_write *w, struct storec_txn *txn, struct err *err) {
@@ -297,6 +356,8 @@ static int build_release(struct api_write *w, struct storec_txn *txn, struct err
   const char *pending = waits_for(w->api, text);
   if (*pending)
     return err_set(err, ERR_CONFLICT, "the plan is not final: waiting for %s. Run `orcactl backup restore --all` to continue", pending);
+  if (check_unlisted_nodes(w->api, release, err) < 0)
+    return -1;
 
   recovery_plan(&w->api->cache, &plan);
   api_smap_clear(&release->restores, NULL);
@@ -322,20 +383,26 @@ static void answer_release(struct api_write *w) {
 static void free_release(void *ctx) {
   struct release *release = ctx;
   json_decref(release->confirmed);
+  json_decref(release->ignored);
   api_smap_clear(&release->restores, NULL);
   free(release);
 }
 
 void api_post_recovery(struct api_request *r) {
   json_t *confirmed = json_object_get(r->json, "restores");
+  json_t *ignored = json_object_get(r->json, "ignore_nodes");
   if (!api_requires_all_projects(r))
     return;
-  if (json_object_size(r->json) != (confirmed ? 1u : 0u) || (confirmed && !json_is_array(confirmed))) {
-    api_fail_with(r, ERR_INVALID, "expected restores (a list of backup IDs), or an empty object");
+
+  size_t lists = (size_t)json_is_array(confirmed) + (size_t)json_is_array(ignored);
+  if (json_object_size(r->json) != lists) {
+    api_fail_with(r, ERR_INVALID, "expected restores (a list of backup IDs), ignore_nodes (a list of node names), or an empty object");
     return;
   }
+
   struct release *release = xcalloc(1, sizeof *release);
   release->confirmed = json_incref(confirmed);
+  release->ignored = json_incref(ignored);
   api_audit_target(r, "", "cluster recovery hold");
   api_write_start(r, build_release, answer_release, release, free_release);
 }

@@ -292,6 +292,8 @@ int cmd_backup_restore(struct ctl *ctl) {
   bool recovering;
   if (ctl_flag(ctl, "all") != !ctl->argc)
     return ctl_usage(ctl, "specify a backup ID, a service or --all");
+  if (ctl->argc && ctl_flag(ctl, "force"))
+    return ctl_usage(ctl, "--force requires --all");
   if (ctl->argc)
     return strchr(ctl->argv[0], '/') ? restore_newest(ctl, NULL) : restore_by_id(ctl);
   if (ctl_value(ctl, "to") || ctl_value(ctl, "volume") || ctl_value(ctl, "node"))

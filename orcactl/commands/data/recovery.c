@@ -92,9 +92,13 @@ static int report_lost_paths(struct ctl *ctl, const char *local_node, struct err
 
 static void volume_row(struct table *t, const json_t *v) {
   const char *action = json_text(v, "action"), *node = json_text(v, "node"), *volume = json_text(v, "volume"), *from = json_text(v, "from");
+  const json_t *unlisted = json_object_get(v, "unlisted_nodes");
   table_cell(t, TABLE_PLAIN, volume);
   if (json_flag(v, "unverified"))
     table_cellf(t, TABLE_YELLOW, "NOT verified: its driver's storage%s%s is used as it is, and may be empty", *node ? " on " : "", node);
+  else if (strcmp(action, "keep") == 0 && json_array_size(unlisted))
+    table_cellf(t, TABLE_YELLOW, "kept on %s, but %s%s may have a newer copy", node, json_as_text(json_array_get(unlisted, 0)),
+                json_array_size(unlisted) > 1 ? " and other nodes" : "");
   else if (strcmp(action, "keep") == 0)
     table_cellf(t, TABLE_GREEN, "kept%s%s", *node ? " on " : "", node);
   else if (strcmp(action, "restore") == 0)
@@ -144,6 +148,15 @@ static void print_unsaved_host_paths(const json_t *plan, const char *local_node)
   }
 }
 
+static void print_unlisted_nodes(const json_t *plan) {
+  json_each(node, json_object_get(plan, "unlisted_nodes")) {
+    view_say(stdout,
+             "Warning: node %s has not listed its volumes. If it has newer copies, this plan starts their services on older data. "
+             "Check Docker, its volume plugins and orca-agent on that node.",
+             json_as_text(node));
+  }
+}
+
 /* A lost target has one problem per repository. The list is sorted, and these problems start with "TARGET: ". */
 static void print_problems(const json_t *problems) {
   for (size_t first = 0, next; first < json_array_size(problems); first = next) {
@@ -185,6 +198,7 @@ static void print_plan(struct ctl *ctl, const json_t *plan, const char *local_no
              json_text(one, "reason"), json_text(one, "backup"));
   }
   json_each(node, json_object_get(plan, "silent_nodes")) view_say(stdout, "Node %s is not responding.", json_as_text(node));
+  print_unlisted_nodes(plan);
   print_problems(json_object_get(plan, "problems"));
   struct table table = table_of(&form, json_object_get(plan, "volumes"), false);
   table_print(&table, 0, ctl->color, &text);
@@ -198,13 +212,25 @@ static void print_plan(struct ctl *ctl, const json_t *plan, const char *local_no
 static int release(struct ctl *ctl, const json_t *plan, const char *local_node, json_t **ret) {
   struct err err;
   json_t *restores = json_object_get(plan, "restores");
+  json_t *unlisted = json_object_get(plan, "unlisted_nodes");
   print_plan(ctl, plan, local_node);
+
+  if (json_array_size(unlisted) && !ctl_flag(ctl, "force"))
+    return ctl_error(ctl, ERR_CONFLICT,
+                     "the cluster remains on hold, because node %.63s may have newer data: repair the node, then run "
+                     "`orcactl backup restore --all`. To continue without that data, add --force",
+                     json_as_text(json_array_get(unlisted, 0)));
+
   int rc = ctl_confirm(ctl, "Apply this plan and start the services?");
   if (rc != CTL_OK) {
     fputs("The cluster remains on hold: " CONTINUE ".\n", stderr);
     return rc;
   }
+
   json_t *body = json_pack("{s:O?}", "restores", restores);
+  if (json_array_size(unlisted)) /* earlier releases reject this key */
+    json_object_set(body, "ignore_nodes", unlisted);
+
   rc = api_call(ctl, "POST", PATH, body, ret, &err) < 0 ? ctl_fail(ctl, &err) : CTL_OK;
   json_decref(body);
   return rc;

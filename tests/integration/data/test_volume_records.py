@@ -237,6 +237,10 @@ def store_snapshot(c, verb):
     subprocess.run([BIN / "orca-storectl", "-c", c.run / "node.toml", "snapshot", verb, c.dir / "state"], check=True, timeout=60)
 
 
+def recovery(c):
+    return c.api("GET", "/api/v1/recovery").json()
+
+
 def restore_state(c):
     c.stop()
     (c.run / "state/store").rename(c.dir / "store.before")
@@ -263,7 +267,7 @@ def test_a_state_that_is_restored_by_hand_keeps_the_copy_in_use(cluster):
 
 
 @pytest.mark.long
-@pytest.mark.timeout(400)
+@pytest.mark.timeout(600)
 def test_a_recovery_waits_for_the_volumes_of_a_node_that_connects_late(cluster):
     c = cluster
     docker_socket = c.dir / "docker.sock"
@@ -285,8 +289,22 @@ def test_a_recovery_waits_for_the_volumes_of_a_node_that_connects_late(cluster):
     n2.start()
     wait_for(lambda: not c.api("GET", "/api/v1/recovery").json()["silent_nodes"])
     assert c.api("POST", "/api/v1/recovery", {}).status == 409
+    assert recovery(c)["waits_for"] == "node n2 to list its volumes"
+
+    wait_for(lambda: not recovery(c)["waits_for"], 130, every=0.5)
+    assert recovery(c)["unlisted_nodes"] == ["n2"]
+    assert c.api("POST", "/api/v1/recovery", {}).status == 409
+
+    refused = c.ctl("backup", "restore", "--all", "--yes", check=False)
+    assert refused.returncode and "node n2 may have newer data" in refused.stderr
+    assert "Warning: node n2 has not listed its volumes" in refused.stdout
+    assert "kept on n1, but n2 may have a newer copy" in refused.stdout
+
+    unconfirmed = c.ctl("backup", "restore", "--all", "--force", check=False)
+    assert "Apply this plan" in unconfirmed.stderr and recovery(c)["held"]
 
     docker_socket.symlink_to("/run/docker.sock")
+    wait_for(lambda: not recovery(c)["unlisted_nodes"], 60)
     c.ctl("backup", "restore", "--all", "--yes", timeout=120)
     runs_on(c, "n2")
     assert read(c) == "newer"

@@ -114,10 +114,88 @@ static void reconnecting_does_not_extend_the_wait(void **state) {
   expect_wait(h, "");
 }
 
+static void expect_only_node(const json_t *object, const char *key, const char *node) {
+  const json_t *list = json_object_get(object, key);
+  assert_true(json_is_array(list));
+  assert_int_equal(json_array_size(list), *node ? 1 : 0);
+  assert_string_equal(json_as_text(json_array_get(list, 0)), node);
+}
+
+static void expect_nodes(struct hold *h, const char *silent, const char *unlisted, const char *unlisted_for_volume) {
+  AUTO_JSON json_t *plan = get_plan(h);
+  expect_only_node(plan, "silent_nodes", silent);
+  expect_only_node(plan, "unlisted_nodes", unlisted);
+  expect_only_node(json_array_get(json_object_get(plan, "volumes"), 0), "unlisted_nodes", unlisted_for_volume);
+}
+
+static void expect_release(struct hold *h, const char *body, int status) {
+  AUTO_JSON json_t *answer = answer_to(h->w, "POST", PATH, "admin", body, NULL, NULL, status);
+  assert_int_equal(cluster_is_held(&h->w->api.cache), status != 202);
+
+  if (status == 409)
+    assert_non_null(strstr(json_text(answer, "error"), "node n2 has not listed its volumes"));
+}
+
+static void exceed_the_wait_for_n2(struct hold *h) {
+  connect_agent(h, &h->n2, "n2");
+  report_no_list(h);
+  pass_seconds(h, 120);
+}
+
+static void an_unlisted_node_blocks_the_release_unless_it_is_ignored(void **state) {
+  struct hold *h = *state;
+  exceed_the_wait_for_n2(h);
+  expect_nodes(h, "", "n2", "n2");
+
+  expect_release(h, "{}", 409);
+  expect_release(h, "{\"restores\": []}", 409);
+  expect_release(h, "{\"ignore_nodes\": [\"n1\", 2]}", 409);
+  expect_release(h, "{\"ignore_nodes\": \"n2\"}", 400);
+  expect_release(h, "{\"restores\": [], \"ignore_nodes\": [\"n2\"]}", 202);
+}
+
+static void a_late_list_unblocks_the_release(void **state) {
+  struct hold *h = *state;
+  exceed_the_wait_for_n2(h);
+
+  put_node(h->w, "n2", true, NULL);
+  expect_nodes(h, "", "", "");
+  expect_release(h, "{}", 202);
+}
+
+static void a_disconnected_node_blocks_the_release_until_it_is_unreachable(void **state) {
+  struct hold *h = *state;
+  exceed_the_wait_for_n2(h);
+
+  disconnect_agent(h, &h->n2);
+  expect_nodes(h, "n2", "n2", "n2");
+  expect_release(h, "{}", 409);
+
+  put_node(h->w, "n2", false, NULL);
+  expect_nodes(h, "n2", "", "");
+  expect_release(h, "{}", 202);
+}
+
+static void a_node_of_another_project_has_no_newer_copy(void **state) {
+  struct hold *h = *state;
+  exceed_the_wait_for_n2(h);
+
+  Model__Node node = MODEL__NODE__INIT;
+  node.name = TEXT("n2");
+  node.projects = (char *[]){TEXT("blog")};
+  node.n_projects = 1;
+  put(h->w, KEY_NODES "n2", &node.base);
+  expect_nodes(h, "", "n2", "");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(reconnecting_does_not_extend_the_wait),
+      TEST(an_unlisted_node_blocks_the_release_unless_it_is_ignored),
+      TEST(a_late_list_unblocks_the_release),
+      TEST(a_disconnected_node_blocks_the_release_until_it_is_unreachable),
+      TEST(a_node_of_another_project_has_no_newer_copy),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
