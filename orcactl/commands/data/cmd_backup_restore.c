@@ -301,6 +301,12 @@ int cmd_backup_restore(struct ctl *ctl) {
   if (recovery_read(ctl, &recovering, &failed, &err) < 0)
     return ctl_fail(ctl, &err);
 
+  /* Without a recovery, --all replaces the volumes of every service. */
+  if (!recovering && ctl_flag(ctl, "force")) {
+    json_decref(failed);
+    return ctl_usage(ctl, "--force applies only to a recovery plan, and the cluster is not on hold");
+  }
+
   /* With no failed restore to repeat, a retry could report success without restoring anything. */
   if (recovering && !failed && recovery_check_not_failed(ctl, &err) < 0)
     return ctl_fail(ctl, &err);

@@ -254,6 +254,7 @@ def test_a_state_that_is_restored_by_hand_keeps_the_copy_in_use(cluster):
     c = cluster
     c.deploy("shop", service())
     write(c, "earlier")
+    assert "the cluster is not on hold" in c.ctl("backup", "restore", "--all", "--force", "--yes", check=False).stderr
     store_snapshot(c, "save")
     c.ctl("volume", "reset", "shop/data", "--yes")
     runs_on(c, "n1")
