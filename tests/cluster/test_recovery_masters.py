@@ -107,11 +107,18 @@ def test_a_joined_master_makes_a_new_admin_token(three):
 
 
 def test_the_last_master_continues_alone(three):
-    m1, m2, m3 = three.all
-    m1.cut_power()
-    m2.cut_power()
-    for block in steps("Quorum is lost"):
-        m3.sh(block)
+    m3 = three.all[2]
+    for machine in three.all:
+        machine.cut_power()
+    m3.power_on()
+    # A container keeps the host's boot ID, by which the store detects a power cut.
+    m3.sh("systemctl stop orca-store && rm /var/lib/orca/store/mark && systemctl start orca-store")
+
+    rebuild, confirm, remove = steps("Quorum is lost", {"restore --all": "restore --all --yes"})
+    m3.sh(rebuild)
+    wait_for(lambda: "on hold" in m3.sh("orcactl status", check=False), 30, every=0.5, message="the cluster is on hold")
+    m3.sh(confirm, timeout=300)
+    m3.sh(remove)
     assert [line.split()[0] for line in m3.sh("orcactl master list").splitlines()[1:]] == ["m3"]
     works(three)
 
