@@ -8,6 +8,8 @@
 #include "orca-apiserver/rest/calls.h"
 
 #define AGAIN NS_PER_SEC
+#define POLL_EVERY (2 * NS_PER_SEC)
+#define POLL_TIMEOUT (5 * NS_PER_SEC)
 
 static const Store__Member *member_of(const Store__Members *members, const char *name) {
   for (size_t i = 0; i < members->n_members; i++)
@@ -83,7 +85,44 @@ static void on_list(void *arg, const Store__Reply *reply, const struct err *err)
   storec_call(m->api->store, STORE_CALL(MEMBER_ADD, member_add, &add), API_COMMIT_TIMEOUT, on_added, m);
 }
 
+static void on_polled(void *arg, const Store__Reply *reply, const struct err *err) {
+  struct store_members *m = arg;
+  struct api *api = m->api;
+  m->polling = false;
+  if (!api->store_connected) /* store_members_check() resumes polling */
+    return;
+
+  /* Nothing is rebooted without a leader, and the last list must still guard the moment when one is elected. */
+  if (!err && reply->body_case == STORE__REPLY__BODY_MEMBERS)
+    voters_observe(&api->cache, reply->members, loop_now(api->loop) / NS_PER_MS);
+  else if (!err || err->code != ERR_NO_LEADER)
+    voters_poll_failed(&api->cache.voters);
+
+  loop_timer_in(api->loop, &m->poll, POLL_EVERY);
+}
+
+static void poll_voters(void *arg) {
+  struct store_members *m = arg;
+  struct api *api = m->api;
+  struct store_voters *voters = &api->cache.voters;
+  if (m->polling || !api->store || !api->store_connected || api->config->store_backend == STORE_ETCD)
+    return;
+
+  if (api->cache.tables[API_MASTERS].count + api->cache.tables[API_WITNESSES].count < 2) {
+    *voters = (struct store_voters){0};
+    return;
+  }
+
+  Store__MemberList list = STORE__MEMBER_LIST__INIT;
+  PB_SET(&list, at_leader, true);
+  voters->awaited |= !voters->count && !voters->failures;
+  m->polling = true;
+  storec_call(api->store, STORE_CALL(MEMBER_LIST, member_list, &list), POLL_TIMEOUT, on_polled, m);
+}
+
 void store_members_check(struct store_members *m) {
+  poll_voters(m);
+
   if (m->asking || !m->api->store || !m->api->store_connected || m->api->config->store_backend == STORE_ETCD)
     return;
   Store__MemberList list = STORE__MEMBER_LIST__INIT;
@@ -96,9 +135,10 @@ static void on_again(void *arg) {
 }
 
 void store_members_init(struct store_members *m, struct api *api) {
-  *m = (struct store_members){.api = api, .again = {.cb = on_again, .arg = m}};
+  *m = (struct store_members){.api = api, .again = {.cb = on_again, .arg = m}, .poll = {.cb = poll_voters, .arg = m}};
 }
 
 void store_members_fini(struct store_members *m) {
   loop_timer_cancel(m->api->loop, &m->again);
+  loop_timer_cancel(m->api->loop, &m->poll);
 }

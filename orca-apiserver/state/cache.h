@@ -13,6 +13,7 @@
 #include "common/err.h"
 #include "common/spec/ids.h"
 #include "orca-apiserver/state/smap.h"
+#include "orca-apiserver/state/store_voters.h"
 #include "proto/model.pb-c.h"
 
 /* kind, prefix, message (of what is kept unpacked), how it is kept */
@@ -104,6 +105,7 @@ struct api_cache {
   uint64_t latest;                         /* the revision of the newest change: `revision`, or greater while the changes of one are made */
   uint64_t refused;                        /* values that could not be decoded */
   int64_t monotonic_ms;                    /* the owner sets it before each api_cache_put() */
+  struct store_voters voters;              /* polled, not stored */
   const struct api_cache_ops *ops;         /* may be NULL */
   void *arg;
 };

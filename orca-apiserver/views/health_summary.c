@@ -134,6 +134,13 @@ void health_summary_remedies(const struct api_cache *cache, struct api_json *jso
       api_json_str(json, NULL, text);
     }
   }
+
+  struct voter_problem voters[VOTERS_MAX];
+  for (size_t i = 0, count = voter_problems(cache, voters); i < count; i++) {
+    char text[400];
+    text_format_elided(text, sizeof text, "%s: %s", voters[i].text, voters[i].remedy);
+    api_json_str(json, NULL, text);
+  }
 }
 
 void health_summary_lost_nodes(const struct api_cache *cache, struct api_json *json) {
@@ -218,11 +225,18 @@ static void of_leader(struct health_summary *h, const struct api_cache *cache) {
     health_summary_add(h, 67, "the API server on the leading master %s is unavailable: builds, backups and operations wait for a failover", master);
 }
 
+static void of_voters(struct health_summary *h, const struct api_cache *cache) {
+  struct voter_problem problems[VOTERS_MAX];
+  for (size_t i = 0, count = voter_problems(cache, problems); i < count; i++)
+    health_summary_add(h, 69, "%s", problems[i].text);
+}
+
 void health_summary_cluster(struct health_summary *h, const struct api_cache *cache, const struct route_table *table) {
   struct api_records nodes = api_records(cache, API_NODES);
   for (const Model__Node *node; (node = api_next(&nodes));)
     of_node(h, cache, PB_STR(node->name));
   of_leader(h, cache);
+  of_voters(h, cache);
   of_floating_ips(h, cache);
   if (table)
     of_proxies(h, cache, table);

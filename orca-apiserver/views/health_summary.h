@@ -32,13 +32,13 @@ void health_summary_certificates(struct health_summary *h, const struct api_cach
 /* Adds the problems of one job. run: its newest run that wasn't skipped; NULL: none. instance: a desired instance of it; NULL: none. */
 void headline_job(struct health_summary *h, const Model__Job *job, const Model__JobState *state, const Model__JobRun *last,
                   const Model__Instance *instance);
-/* Adds the problems of nodes, the scheduler and proxies. table NULL: proxies are unknown. */
+/* Adds the problems of nodes, the store's voters, the scheduler and proxies. table NULL: proxies are unknown. */
 void health_summary_cluster(struct health_summary *h, const struct api_cache *cache, const struct route_table *table);
 /* Adds ready nodes whose proxy has not connected since this API server, on node `self`, started. The route table has no entry for them.
  * Also adds ready masters without an API server. */
 void health_summary_missing_daemons(struct health_summary *h, const struct api_cache *cache, const struct route_table *table, const char *self,
                                     int64_t started_ms, int64_t now_ms);
-/* Adds what is wrong with connected nodes to an array, each with its remedy. */
+/* Adds what is wrong with connected nodes and the store's voters to an array, each with its remedy. */
 void health_summary_remedies(const struct api_cache *cache, struct api_json *json);
 /* Adds how to remove each node that is not responding to an array. */
 void health_summary_lost_nodes(const struct api_cache *cache, struct api_json *json);

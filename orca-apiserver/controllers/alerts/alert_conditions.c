@@ -166,6 +166,12 @@ static void look_at_nodes(const struct search *s) {
   }
 }
 
+static void look_at_voters(const struct search *s) {
+  struct voter_problem problems[VOTERS_MAX];
+  for (size_t i = 0, count = voter_problems(s->cache, problems); i < count; i++)
+    report(s, "store-disconnected", "", problems[i].name, NODE_PROBLEM_MS, "%s: %s", problems[i].text, problems[i].remedy);
+}
+
 /* Renewals happen a third of the lifetime before the end: one that is closer has failed several times, or is nobody's to renew. */
 static void look_at_certificates(const struct search *s) {
   struct api_records all = api_records(s->cache, API_CERTIFICATES);
@@ -193,6 +199,7 @@ void alert_expiries(const struct api_cache *cache, int64_t ca_expires_ms, int64_
 void alert_conditions(const struct api_cache *cache, const struct api_stats *stats, int64_t now_ms, alert_condition_fn *each, void *arg) {
   const struct search s = {cache, now_ms, each, arg};
   look_at_nodes(&s); /* first: the number of alerts is limited, and these explain the others */
+  look_at_voters(&s);
   look_at_services(&s, stats);
   look_at_volumes(&s);
   look_at_repositories(&s);

@@ -88,6 +88,12 @@ static void check_daemons(struct api *api, struct doctor_report *r) {
     check_proxy(api, table, PB_STR(node->name), r);
 }
 
+static void check_voters(const struct api_cache *cache, struct doctor_report *r) {
+  struct voter_problem problems[VOTERS_MAX];
+  for (size_t i = 0, count = voter_problems(cache, problems); i < count; i++)
+    doctor_add(r, DOCTOR_WRONG, "store", problems[i].remedy, "%s", problems[i].text);
+}
+
 /* ---- the answer ---- */
 
 static void finding_json(struct api_json *json, const char *check, unsigned level, const char *text, const char *advice) {
@@ -162,6 +168,7 @@ static void finish(struct examination *e) {
   struct api_request *r = e->request;
   check_clock(e);
   check_daemons(r->api, &e->own);
+  check_voters(&r->api->cache, &e->own);
   struct api_json json = api_reply_json(r, 200);
   api_json_str(&json, "master", r->api->config->name);
   api_json_array(&json, "findings");
