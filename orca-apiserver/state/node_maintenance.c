@@ -20,6 +20,16 @@ int reboot_check_node(const struct api_cache *cache, const char *name, struct er
   return 0;
 }
 
+int reboot_check_quorum(const struct api_cache *cache, const char *name, struct err *err) {
+  const struct store_voter *needed = voter_needed_without(&cache->voters, name);
+  if (!needed || !needed->lost)
+    return 0;
+
+  return err_set(err, ERR_CONFLICT,
+                 "restarting %s would lose quorum, because the store on %s is disconnected: start it, or run `orcactl master rm %s`, then retry",
+                 name, needed->name, needed->name);
+}
+
 void reboot_request(const struct record_writer *writer, const char *name, const char *by, Model__NodeWork work, struct storec_txn *txn) {
   uint64_t mod;
   Model__Node node = *api_cache_node(writer->cache, name, &mod); /* shares its texts */
@@ -89,6 +99,9 @@ int update_request(struct record_writer *writer, const struct update_options *op
       return -1;
     if (!version_needs_update(api_cache_node_status(writer->cache, node->name)->packages, options->version, options->may_downgrade))
       continue;
+    if (reboot_check_quorum(writer->cache, node->name, err) < 0)
+      return -1;
+
     wanted++;
     put_waiting(node, all.mod, options, channel, now_ms, txn);
   }

@@ -40,12 +40,19 @@ struct presence {
 
 static bool keeps_quorum(const struct api_cache *cache, const char *node) {
   struct api_records masters = api_records(cache, API_MASTERS);
-  size_t witnesses = cache->tables[API_WITNESSES].count, all = witnesses, left = 0;
+  struct api_records witnesses = api_records(cache, API_WITNESSES);
+  size_t masters_left = 0, witnesses_left = 0;
   if (!api_record(cache, API_MASTERS, node, NULL))
     return true;
-  for (const Model__Master *master; (master = api_next(&masters)); all++)
-    left += strcmp(PB_STR(master->name), node) != 0 && !node_is_gone(cache, PB_STR(master->name));
-  return left && 2 * (left + witnesses) > all;
+
+  for (const Model__Master *master; (master = api_next(&masters));) {
+    const char *name = PB_STR(master->name);
+    masters_left += strcmp(name, node) != 0 && !node_is_gone(cache, name) && !voter_is_lost(&cache->voters, name);
+  }
+  for (const Model__Witness *witness; (witness = api_next(&witnesses));)
+    witnesses_left += !voter_is_lost(&cache->voters, PB_STR(witness->name));
+
+  return masters_left && 2 * (masters_left + witnesses_left) > masters.count + witnesses.count;
 }
 
 static struct presence presence_of(const struct question *q, const Model__Service *service) {

@@ -60,6 +60,17 @@ static size_t members_on(const struct api_cache *cache, const char *node, char w
   return count;
 }
 
+/* There is no grace period, because waiting is harmless. wait is set only if a voter is known to be disconnected. */
+static bool holds_quorum(const struct api_cache *cache, const char *node, char wait[WAIT_TEXT]) {
+  if (cache->voters.awaited)
+    return api_record(cache, API_MASTERS, node, NULL) != NULL;
+
+  const struct store_voter *needed = voter_needed_without(&cache->voters, node);
+  if (needed)
+    snprintf(wait, WAIT_TEXT, "waiting for the store on %s to reconnect, to preserve quorum", needed->name);
+  return needed != NULL;
+}
+
 /* Whether the node does its work with the new version of orca: its agent and its proxy are connected, and on a master the apiserver has a store. */
 static bool works(const struct api_cache *cache, const Model__Node *node) {
   const Model__NodeStatus *status = api_cache_node_status(cache, node->name);
@@ -125,6 +136,7 @@ static void read_facts(const struct controller_context *ctx, const Model__Node *
                                .packages = said && PB_GET(said, order, 0) == (uint64_t)node->reboot->requested_ms ? said : NULL,
                                .must_reboot = node->reboot->work == MODEL__NODE_WORK__WORK_PACKAGES &&
                                               (reboots_always(cache) || (status && PB_GET(status, needs_reboot, false)))};
+  ret->holds_quorum = holds_quorum(cache, node->name, wait);
   if (ret->state == MODEL__REBOOT_STATE__REBOOT_WAITING)
     ret->turn = has_turn(ctx, node, &ret->stopped_by);
   for (const Model__Node *other; (other = api_next(&all));)
@@ -221,7 +233,8 @@ static void begin_next(const struct controller_context *ctx) {
   }
   const char *name = list ? reboot_choose(list, count, window) : NULL;
   char wait[WAIT_TEXT];
-  if (name && !(members_on(ctx->cache, name, wait) && *wait)) { /* else its drain might end long after the window */
+  if (name && !(members_on(ctx->cache, name, wait) && *wait) &&
+      !holds_quorum(ctx->cache, name, wait)) { /* else its drain might end long after the window */
     struct storec_txn *txn = storec_txn_new();
     reboot_request(ctx->writer, name, "[maintenance]", packages ? MODEL__NODE_WORK__WORK_PACKAGES : MODEL__NODE_WORK__WORK_NONE, txn);
     writer_service_event(ctx->writer, txn, NULL, "node.rebooting", "", "", "draining node %s for %s scheduled by [maintenance]", name,

@@ -13,14 +13,26 @@
 #define INSTALL_MS (INT64_C(3600) * 1000)
 
 static Model__RebootState after_drain(const struct reboot_facts *f, int64_t now_ms, char why[400]) {
-  if (f->members && (f->undrained || now_ms - f->since_ms >= MEMBERS_MS)) {
+  bool cancelled = f->undrained && (f->members || f->holds_quorum);
+  if (cancelled || (f->members && now_ms - f->since_ms >= MEMBERS_MS)) {
     snprintf(why, 400, "not begun because %s",
              f->undrained ? "the node was undrained" : "a member on the node waited an hour for the other members: see `orcactl status`");
     return MODEL__REBOOT_STATE__REBOOT_FAILED;
   }
-  if (f->members || (f->is_master && !f->others) || (f->movable && now_ms - f->since_ms < DRAIN_MS))
+  if (f->members || f->holds_quorum || (f->is_master && !f->others) || (f->movable && now_ms - f->since_ms < DRAIN_MS))
     return f->state;
   return f->work == MODEL__NODE_WORK__WORK_PACKAGES ? MODEL__REBOOT_STATE__REBOOT_INSTALLING : MODEL__REBOOT_STATE__REBOOT_REBOOTING;
+}
+
+/* A voter can disconnect during the installation. */
+static Model__RebootState before_reboot(const struct reboot_facts *f, int64_t now_ms, char why[400]) {
+  if (!f->holds_quorum)
+    return MODEL__REBOOT_STATE__REBOOT_REBOOTING;
+  if (now_ms - f->since_ms < INSTALL_MS)
+    return f->state;
+
+  snprintf(why, 400, "the packages were installed, but a reboot would lose quorum: see `orcactl status`");
+  return MODEL__REBOOT_STATE__REBOOT_FAILED;
 }
 
 static Model__RebootState after_packages(const struct reboot_facts *f, int64_t now_ms, char why[400]) {
@@ -30,7 +42,7 @@ static Model__RebootState after_packages(const struct reboot_facts *f, int64_t n
     return MODEL__REBOOT_STATE__REBOOT_FAILED;
   }
   if (state == MODEL__PACKAGE_STATE__PACKAGES_DONE && f->must_reboot)
-    return MODEL__REBOOT_STATE__REBOOT_REBOOTING;
+    return before_reboot(f, now_ms, why);
   if (state == MODEL__PACKAGE_STATE__PACKAGES_DONE && f->ready)
     return MODEL__REBOOT_STATE__REBOOT_DONE;
   if (now_ms - f->since_ms < INSTALL_MS)
@@ -56,7 +68,7 @@ Model__RebootState reboot_next(const struct reboot_facts *f, int64_t now_ms, cha
       snprintf(why, 400, "not begun because the update of %s failed", f->stopped_by);
       return MODEL__REBOOT_STATE__REBOOT_FAILED;
     }
-    return f->turn ? MODEL__REBOOT_STATE__REBOOT_INSTALLING : f->state;
+    return f->turn && !f->holds_quorum ? MODEL__REBOOT_STATE__REBOOT_INSTALLING : f->state;
   case MODEL__REBOOT_STATE__REBOOT_DRAINING:
     return after_drain(f, now_ms, why);
   case MODEL__REBOOT_STATE__REBOOT_INSTALLING:

@@ -11,7 +11,8 @@
  *               15 minutes are over                                                     FAILED: it stays drained, and [maintenance] goes no further
  *
  * A node with a member that has peers stays DRAINING until the scheduler has stopped that member, however long others take.
- * A master is touched only while all other nodes that are masters are ready. Threads: pure functions. Times: Unix ms. */
+ * A master is touched only while all other nodes that are masters are ready. It also waits while the store needs its vote because another voter
+ * is disconnected; undraining it then cancels a reboot. Threads: pure functions. Times: Unix ms. */
 #ifndef ORCA_APISERVER_MAINTENANCE_NODE_REBOOT_H
 #define ORCA_APISERVER_MAINTENANCE_NODE_REBOOT_H
 
@@ -31,6 +32,7 @@ struct reboot_facts {
   bool ready;                         /* the node */
   bool booted;                        /* since the order */
   bool is_master, others;             /* others: all other masters are ready */
+  bool holds_quorum;                  /* the store may lose quorum without the node, because another voter is disconnected */
   bool turn;                          /* WAITING: reboot_turn() names this node */
   const char *stopped_by;             /* WAITING: the node whose update has failed; "": none */
   const Model__PackageWork *packages; /* what the node says of this order; NULL: nothing yet */

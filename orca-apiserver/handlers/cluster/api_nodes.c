@@ -96,6 +96,9 @@ static int build_reboot(struct api_write *w, struct storec_txn *txn, struct err 
   if (node->reboot && reboot_under_way(node->reboot->state))
     return node->reboot->work == MODEL__NODE_WORK__WORK_ORCA ? err_set(err, ERR_CONFLICT, "%s is being updated to another orca version", r->param)
                                                              : 1;
+  if (reboot_check_quorum(&r->api->cache, r->param, err) < 0)
+    return -1;
+
   reboot_request(&r->api->writer, r->param, r->who.name, MODEL__NODE_WORK__WORK_NONE, txn);
   api_service_event(r->api, txn, r, "node.rebooting", "", "", "draining node %s for a reboot", r->param);
   return 0;
