@@ -16,7 +16,7 @@
 
 /* clang-format off */
 const struct api_route api_routes[] = {
-  ROUTE("GET", "/api/v1/health", API_PERM_OPEN, api_get_health, "", NULL, "HealthCheck", "Health check: 200 if this API server can reach a store quorum, otherwise 503")
+  ROUTE("GET", "/api/v1/health", API_PERM_OPEN, api_get_health, "", NULL, "HealthCheck", "Health check: 200 if this API server is connected to its store, otherwise 503. Quorum is not checked")
   ROUTE("GET", "/", API_PERM_OPEN, api_get_page, "", NULL, "WebPage", "Serve the web UI")
   ROUTE("GET", "/web/{name}", API_PERM_OPEN, api_get_page_file, "", NULL, "WebAsset", "Get a web UI asset")
   ROUTE("GET", "/api/v1/session", API_PERM_VIEW, api_get_session, "", NULL, "Session", "Get the current token's name, role and projects")
