@@ -87,6 +87,7 @@ static void op_retry_later(struct storec_op *op) {
 static bool needs_leader(const Store__Call *call) {
   return call->body_case == STORE__CALL__BODY_TXN || call->body_case == STORE__CALL__BODY_LEASE_GRANT ||
          call->body_case == STORE__CALL__BODY_LEASE_KEEP_ALIVE ||
+         (call->body_case == STORE__CALL__BODY_MEMBER_LIST && PB_GET(call->member_list, at_leader, false)) ||
          (call->body_case == STORE__CALL__BODY_RANGE && !PB_GET(call->range, serializable, false));
 }
 
