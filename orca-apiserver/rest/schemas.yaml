@@ -3419,7 +3419,7 @@ responses:
       content:
         application/json: {schema: {$ref: "#/components/schemas/Health"}}
     "503":
-      description: No store quorum is reachable
+      description: The API server is not connected to its store
       content:
         application/json: {schema: {$ref: "#/components/schemas/Health"}}
 
