@@ -107,11 +107,10 @@ def test_a_joined_master_makes_a_new_admin_token(three):
 
 
 def test_the_last_master_continues_alone(three):
-    m3 = three.all[2]
-    for machine in three.all:
-        machine.cut_power()
-    m3.power_on()
-    # A container keeps the host's boot ID, by which the store detects a power cut.
+    m1, m2, m3 = three.all
+    m1.cut_power()
+    m2.cut_power()
+    # Without the marker, the survivor rebuilds its map as after a power cut. A restarted container would keep its boot ID and lose its IP address.
     m3.sh("systemctl stop orca-store && rm /var/lib/orca/store/mark && systemctl start orca-store")
 
     rebuild, confirm, remove = steps("Quorum is lost", {"restore --all": "restore --all --yes"})
