@@ -136,6 +136,9 @@ static void read_facts(const struct controller_context *ctx, const Model__Node *
                                .packages = said && PB_GET(said, order, 0) == (uint64_t)node->reboot->requested_ms ? said : NULL,
                                .must_reboot = node->reboot->work == MODEL__NODE_WORK__WORK_PACKAGES &&
                                               (reboots_always(cache) || (status && PB_GET(status, needs_reboot, false)))};
+  if (ret->state != MODEL__REBOOT_STATE__REBOOT_DRAINING) /* members delay only a drain */
+    *wait = 0;
+
   ret->holds_quorum = holds_quorum(cache, node->name, wait);
   if (ret->state == MODEL__REBOOT_STATE__REBOOT_WAITING)
     ret->turn = has_turn(ctx, node, &ret->stopped_by);
@@ -254,6 +257,15 @@ static void order_next(const struct controller_context *ctx, const Model__Node *
     order_packages(ctx, node, true);
 }
 
+/* Returns whether the node's next step depends on other members or voters. */
+static bool can_be_delayed(const struct reboot_facts *facts) {
+  if (facts->state == MODEL__REBOOT_STATE__REBOOT_WAITING)
+    return facts->turn;
+  if (facts->state == MODEL__REBOOT_STATE__REBOOT_INSTALLING)
+    return facts->must_reboot;
+  return facts->state == MODEL__REBOOT_STATE__REBOOT_DRAINING;
+}
+
 static void advance(struct maintenance *m) {
   const struct controller_context *ctx = m->controller.ctx;
   struct api_records all = api_records(ctx->cache, API_NODES);
@@ -265,8 +277,9 @@ static void advance(struct maintenance *m) {
     read_facts(ctx, node, &facts, wait);
     Model__RebootState next = reboot_next(&facts, controller_now_ms(ctx), why);
     if (next == facts.state) {
-      if (next == MODEL__REBOOT_STATE__REBOOT_DRAINING && strcmp(wait, PB_STR(node->reboot->waits_for)) != 0)
-        store_wait(ctx, node, all.mod, wait);
+      const char *reason = can_be_delayed(&facts) ? wait : "";
+      if (strcmp(reason, PB_STR(node->reboot->waits_for)) != 0)
+        store_wait(ctx, node, all.mod, reason);
       order_next(ctx, node, &facts);
       continue;
     }

@@ -80,6 +80,7 @@ struct progress {
   const char *version;
   const json_t *before;     /* the nodes before the update */
   char last[NODES_MAX][16]; /* the state that was printed of each node */
+  char last_wait[400];      /* the reason for a delay that was printed last */
   size_t waiting, failed;
 };
 
@@ -110,6 +111,16 @@ static void show_state(const struct ctl *ctl, const json_t *node, const char *st
   fflush(stdout);
 }
 
+static void show_wait(const struct ctl *ctl, const json_t *node, struct progress *p) {
+  const char *reason = json_text(json_object_get(node, "reboot"), "waits_for");
+  if (!*reason || ctl->output == CTL_JSON || strncmp(reason, p->last_wait, sizeof p->last_wait - 1) == 0)
+    return;
+
+  view_say(stdout, "%s: %s", json_text(node, "name"), reason);
+  fflush(stdout);
+  snprintf(p->last_wait, sizeof p->last_wait, "%s", reason);
+}
+
 static void show_progress(const struct ctl *ctl, const json_t *nodes, struct progress *p) {
   const json_t *node;
   size_t i;
@@ -125,6 +136,7 @@ static void show_progress(const struct ctl *ctl, const json_t *nodes, struct pro
     if (strcmp(p->last[i], state) != 0)
       show_state(ctl, node, state);
     snprintf(p->last[i], sizeof p->last[i], "%s", state);
+    show_wait(ctl, node, p);
   }
   if (p->waiting)
     return;
