@@ -46,6 +46,17 @@ static int committed_revision(struct sctl *ctl, uint64_t *ret, struct err *err) 
   return query_revision(ctl, &call, ret, err);
 }
 
+/* The client library waits only 3 seconds for a leader, and an election on loaded masters can take longer. */
+static int await_committed_revision(struct sctl *ctl, uint64_t *ret, struct err *err) {
+  int64_t until = loop_now(ctl->loop) + ctl->timeout_ns;
+  while (committed_revision(ctl, ret, err) < 0) {
+    if (err->code != ERR_NO_LEADER || loop_now(ctl->loop) >= until)
+      return -1;
+    usleep(POLL_US);
+  }
+  return 0;
+}
+
 static int local_revision(struct sctl *ctl, uint64_t *ret, struct err *err) {
   Store__StatusRequest status = STORE__STATUS_REQUEST__INIT;
   Store__Call call = STORE__CALL__INIT;
@@ -56,7 +67,7 @@ static int local_revision(struct sctl *ctl, uint64_t *ret, struct err *err) {
 
 int sctl_catch_up(struct sctl *ctl, struct err *err) {
   uint64_t committed = 0, local = 0;
-  if (committed_revision(ctl, &committed, err) < 0) {
+  if (await_committed_revision(ctl, &committed, err) < 0) {
     if (err->code != ERR_NO_LEADER && err->code != ERR_TIMEOUT)
       return -1;
 

@@ -52,7 +52,7 @@ def test_the_survivor_of_a_power_cut_saves_its_whole_log(stores, tmp_path, write
     assert after["last_index"] >= before["applied_index"] and after["last_term"] >= 1
     assert f"last entry term {after['last_term']}, index {after['last_index']}\n" in survivor.ctl("status").stdout
 
-    saved = survivor.ctl("snapshot", "save", str(tmp_path / "state"))
+    saved = survivor.ctl("snapshot", "save", "--timeout", "4", str(tmp_path / "state"))
     assert survivor.json("status")["revision"] == after["revision"], "uncommitted entries must not reach the member's own map"
     assert not (survivor.dir() / "replay").exists()
 
@@ -80,6 +80,6 @@ def test_a_backup_needs_quorum(stores, tmp_path):
     for lost in stores.members[:2]:
         lost.kill()
 
-    refused = stores[2].ctl("snapshot", "save", "--require-quorum", str(tmp_path / "state"), check=False)
+    refused = stores[2].ctl("snapshot", "save", "--require-quorum", "--timeout", "4", str(tmp_path / "state"), check=False)
     assert refused.returncode == 1 and "cannot reach a quorum" in refused.stderr
     assert not (tmp_path / "state").exists()
