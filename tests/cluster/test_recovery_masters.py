@@ -113,12 +113,21 @@ def test_the_last_master_continues_alone(three):
     # Without the marker, the survivor rebuilds its map as after a power cut. A restarted container would keep its boot ID and lose its IP address.
     m3.sh("systemctl stop orca-store && rm /var/lib/orca/store/mark && systemctl start orca-store")
 
-    rebuild, confirm, remove = steps("Quorum is lost", {"restore --all": "restore --all --yes"})
-    m3.sh(rebuild)
-    wait_for(lambda: "on hold" in m3.sh("orcactl status", check=False), 30, every=0.5, message="the cluster is on hold")
-    m3.sh(confirm, timeout=300)
-    m3.sh(remove)
+    rebuild, start, _, remove = steps("Quorum is lost")
+    for block in (rebuild, start, remove):
+        m3.sh(block)
     assert [line.split()[0] for line in m3.sh("orcactl master list").splitlines()[1:]] == ["m3"]
+    works(three)
+
+
+def test_the_last_master_starts_on_hold(three):
+    m3 = three.all[2]
+    m3.sh("rm -r /root/state /var/lib/orca/store.old")
+    rebuild, _, start_on_hold, _ = steps("Quorum is lost", {"restore --all": "restore --all --yes"})
+
+    m3.sh(rebuild)
+    assert "There are no volumes" in m3.sh(start_on_hold, timeout=300)
+    assert "on hold" not in m3.sh("orcactl status", check=False)
     works(three)
 
 
