@@ -136,10 +136,13 @@ static void read_facts(const struct controller_context *ctx, const Model__Node *
                                .packages = said && PB_GET(said, order, 0) == (uint64_t)node->reboot->requested_ms ? said : NULL,
                                .must_reboot = node->reboot->work == MODEL__NODE_WORK__WORK_PACKAGES &&
                                               (reboots_always(cache) || (status && PB_GET(status, needs_reboot, false)))};
-  if (ret->state != MODEL__REBOOT_STATE__REBOOT_DRAINING) /* members delay only a drain */
+  ret->holds_quorum = holds_quorum(cache, node->name, wait);
+
+  /* Members delay only a drain, and every update disconnects voters briefly. */
+  const struct store_voter *needed = voter_needed_without(&cache->voters, node->name);
+  if (ret->state != MODEL__REBOOT_STATE__REBOOT_DRAINING && !(needed && needed->lost))
     *wait = 0;
 
-  ret->holds_quorum = holds_quorum(cache, node->name, wait);
   if (ret->state == MODEL__REBOOT_STATE__REBOOT_WAITING)
     ret->turn = has_turn(ctx, node, &ret->stopped_by);
   for (const Model__Node *other; (other = api_next(&all));)

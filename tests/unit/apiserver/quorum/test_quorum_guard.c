@@ -93,6 +93,9 @@ static void an_update_waits_until_the_list_is_stale(void **state) {
   observe(w, "VVv", 0);
   post(w, UPDATE, VERSION, 202);
   assert_int_equal(after_round(w)->state, STATE(WAITING));
+  assert_null(after_round(w)->waits_for);
+
+  observe_past_grace(w, "VVv");
   assert_non_null(strstr(PB_STR(after_round(w)->waits_for), "the store on w1"));
 
   for (unsigned i = 0; i < VOTERS_FAILURES_MAX; i++)
