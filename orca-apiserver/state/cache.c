@@ -104,6 +104,7 @@ static bool is_same_run_state(const Model__InstanceStatus *a, const Model__Insta
 }
 
 static void record_observation(const struct api_cache *cache, const struct api_object *old, struct api_object *status) {
+  assert(status->msg);
   bool is_unchanged = old && is_same_run_state((const void *)old->msg, (const void *)status->msg);
   status->observed = is_unchanged ? old->observed : (struct api_observation){.monotonic_ms = cache->monotonic_ms, .is_first = !old};
 }
