@@ -312,6 +312,25 @@ int snapshot_newest(struct disk *disk, const char *dir, const uint8_t *cluster_i
   return rc;
 }
 
+int snapshot_remove(struct disk *disk, const char *dir, const struct snapshot_meta *meta, struct err *err) {
+  static const char *const suffixes[] = {".meta", ".snap"};
+  char name[NAME_LEN + 1], path[SNAPSHOT_PATH_MAX];
+  meta_name(meta, name);
+
+  /* Sync after each file: metadata without contents would count as a damaged snapshot. */
+  for (size_t i = 0; i < 2; i++) {
+    if (join(path, dir, name, suffixes[i], err) < 0)
+      return -1;
+
+    int rc = disk->unlink(disk, path);
+    if (rc == 0)
+      rc = disk->sync_dir(disk, dir);
+    if (rc < 0)
+      return err_errno(err, -rc, "%s", path);
+  }
+  return 0;
+}
+
 int snapshot_clean(struct disk *disk, const char *dir, size_t keep, struct err *err) {
   static const char *const temporaries[] = {TEMPORARY, "meta.tmp"};
   struct listed metas, snaps;

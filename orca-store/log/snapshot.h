@@ -44,6 +44,9 @@ int snapshot_commit(struct disk *disk, const char *dir, const char *path, struct
 int snapshot_newest(struct disk *disk, const char *dir, const uint8_t *cluster_id, bool verify, struct snapshot_meta *meta,
                     char path[SNAPSHOT_PATH_MAX], void (*skipped)(void *arg, const char *file, const char *text), void *arg, struct err *err);
 
+/* Deletes one committed snapshot. */
+int snapshot_remove(struct disk *disk, const char *dir, const struct snapshot_meta *meta, struct err *err);
+
 /* Deletes all snapshots except for the `keep` newest, and temporary files. */
 int snapshot_clean(struct disk *disk, const char *dir, size_t keep, struct err *err);
 

@@ -1,6 +1,7 @@
 /* Receives a snapshot from the leader, chunk by chunk, and puts it in the place of this member's log and map. */
 #include "orca-store/member/store_int.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -78,20 +79,45 @@ static int write_chunk(struct store *s, const Raft__SnapshotChunk *c, struct err
   return 0;
 }
 
+static void reject(struct store *s, const struct err *err) {
+  stop_receiving(s);
+  s->ops->note(s->arg, "failed to install the leader's snapshot", err->msg);
+}
+
+static bool is_arriving(const struct store_receiving *r, const struct snapshot_meta *meta) {
+  return r->fd >= 0 && r->meta.raft.index == meta->raft.index && memcmp(r->meta.sha256, meta->sha256, sizeof meta->sha256) == 0;
+}
+
+/* The Raft core tells the leader that it has these entries, which ends the transfer. */
+static void decline(struct store *s, const struct raft_msg *msg, const struct snapshot_meta *meta) {
+  assert(meta->raft.index <= raft_commit(s->raft));
+  struct raft_event ev = {.type = RAFT_EV_INSTALL, .msg = msg, .snapshot = &meta->raft};
+  store_step(s, &ev);
+}
+
 void snapshot_receive(struct store *s, const struct raft_msg *msg, const Raft__SnapshotChunk *chunk) {
   struct store_receiving *r = &s->snapshots.receiving;
   struct snapshot_meta meta;
   struct err err;
   if (raft_leader(s->raft) != msg->from || raft_term(s->raft) != msg->term || s->snapshots.runs)
     return; /* of an old leader; or a snapshot is being written, and the sender tries again */
-  if (take_meta(s, chunk, &meta, &err) < 0 ||
-      ((r->fd < 0 || memcmp(r->meta.sha256, meta.sha256, sizeof meta.sha256) != 0 || r->meta.raft.index != meta.raft.index) &&
-       begin(s, &meta, &err) < 0) ||
-      write_chunk(s, chunk, &err) < 0) {
-    stop_receiving(s);
-    s->ops->note(s->arg, "failed to install the leader's snapshot", err.msg);
+
+  if (take_meta(s, chunk, &meta, &err) < 0) {
+    reject(s, &err);
     return;
   }
+
+  /* Duplicates of the last chunk arrive after the installation. */
+  if (meta.raft.index <= raft_commit(s->raft)) {
+    decline(s, msg, &meta);
+    return;
+  }
+
+  if ((!is_arriving(r, &meta) && begin(s, &meta, &err) < 0) || write_chunk(s, chunk, &err) < 0) {
+    reject(s, &err);
+    return;
+  }
+
   /* The term must be durable before the snapshot is: see raft.h. */
   if (r->have < r->meta.size || s->messages.synced < dlog_ticket(s->log)) {
     if (r->have == r->meta.size)
@@ -130,6 +156,14 @@ void snapshot_received(struct store *s) {
     store_fatal(s, &err);
     return;
   }
+
+  /* The core ignores a snapshot if the term changed during its verification. A snapshot that is ahead of the log would fail the next start. */
+  bool is_ignored = raft_commit(s->raft) < r->meta.raft.index;
+  if (is_ignored && snapshot_remove(disk_posix(), s->snap_dir, &r->meta, &err) < 0) {
+    store_fatal(s, &err);
+    return;
+  }
+
   snapshot_installed(s->dir);
   if (install) {
     s->snapshots.newest = r->meta.raft.index;

@@ -8,8 +8,9 @@
 #include "common/bus/pb.h"
 
 #define CHUNK ((size_t)1 << 20)
-#define AGAIN_NS (500 * NS_PER_MS) /* without an answer the chunk is sent again … */
-#define TRIES 60u                  /* … so often */
+#define FIRST_TIMEOUT_NS (500 * NS_PER_MS)
+#define MAX_TIMEOUT_NS (16 * NS_PER_SEC)
+#define MAX_STALL_NS (30 * NS_PER_SEC) /* then the Raft core decides whether to start again */
 
 struct snapshot_sending {
   struct store *s;
@@ -17,7 +18,9 @@ struct snapshot_sending {
   int fd;
   struct snapshot_meta meta;
   uint64_t offset;
-  unsigned tries;
+  int64_t timeout_ns;  /* for a chunk's response. It never shrinks: on a slow link, each duplicate delays all later chunks */
+  int64_t progress_at; /* when the offset last changed */
+  bool chunk_sent;     /* the one at the offset */
   struct loop_timer again;
   struct snapshot_sending *next;
 };
@@ -82,10 +85,16 @@ static void on_again(void *arg) {
     end(sending);
     return;
   }
-  if (++sending->tries > TRIES || sending->fd < 0 || send_chunk(sending) < 0)
+
+  if (loop_now(s->loop) - sending->progress_at > MAX_STALL_NS || sending->fd < 0 || send_chunk(sending) < 0) {
     fail(sending);
-  else
-    loop_timer_in(s->loop, &sending->again, AGAIN_NS);
+    return;
+  }
+
+  if (sending->chunk_sent && sending->timeout_ns < MAX_TIMEOUT_NS)
+    sending->timeout_ns *= 2;
+  sending->chunk_sent = true;
+  loop_timer_in(s->loop, &sending->again, sending->timeout_ns);
 }
 
 void snapshot_send(struct store *s, uint64_t to) {
@@ -95,7 +104,8 @@ void snapshot_send(struct store *s, uint64_t to) {
     if (other->to == to)
       return;
   struct snapshot_sending *sending = xcalloc(1, sizeof *sending);
-  *sending = (struct snapshot_sending){.s = s, .to = to, .fd = -1, .next = s->snapshots.sending};
+  *sending = (struct snapshot_sending){
+      .s = s, .to = to, .fd = -1, .timeout_ns = FIRST_TIMEOUT_NS, .progress_at = loop_now(s->loop), .next = s->snapshots.sending};
   sending->again = (struct loop_timer){.cb = on_again, .arg = sending};
   s->snapshots.sending = sending;
   int have = snapshot_newest(disk_posix(), s->snap_dir, s->cluster_id, false, &sending->meta, path, NULL, NULL, &err);
@@ -117,9 +127,14 @@ bool snapshot_send_answer(struct store *s, const Raft__Message *message) {
       end(sending);
       return false;
     }
-    if (reply->next_offset != sending->offset)
-      sending->tries = 0;
+
+    /* The response to a duplicate. Sending the chunk again would duplicate every later chunk too. */
+    if (reply->next_offset == sending->offset)
+      return true;
+
     sending->offset = reply->next_offset;
+    sending->progress_at = loop_now(s->loop);
+    sending->chunk_sent = false;
     store_set_timer(s, &sending->again, loop_now(s->loop));
     return true;
   }

@@ -51,12 +51,12 @@ static void on_skipped_snapshot(void *arg, const char *file, const char *text) {
 }
 
 /* Rebuilds the map from the newest valid snapshot, or from the log alone if that is complete and begins at `first`. */
-static int rebuild(struct store *s, uint64_t first, struct err *err) {
+static int rebuild(struct store *s, uint64_t first, bool verify, struct err *err) {
   kv_close(s->kv);
   s->kv = NULL;
   struct snapshot_meta meta;
   char path[SNAPSHOT_PATH_MAX], data[SNAPSHOT_PATH_MAX + 16];
-  int have = snapshot_newest(disk_posix(), s->snap_dir, s->cluster_id, true, &meta, path, on_skipped_snapshot, s, err);
+  int have = snapshot_newest(disk_posix(), s->snap_dir, s->cluster_id, verify, &meta, path, on_skipped_snapshot, s, err);
   if (have < 0 && (err->code != ERR_CORRUPT || first > 1))
     return -1;
   uint64_t base = have > 0 ? meta.raft.index : 0;
@@ -118,7 +118,7 @@ static int open_state(struct store *s, const struct dlog_found *found, struct er
   }
   if (why && found->last)
     s->ops->note(s->arg, "rebuilding the state from snapshot and log", why);
-  if (why && rebuild(s, found->first, err) < 0)
+  if (why && rebuild(s, found->first, true, err) < 0)
     return -1;
   uint64_t last = found->last >= found->first ? found->last : found->base_index, applied = kv_state(s->kv)->applied_index;
   if (applied > last)
@@ -163,8 +163,9 @@ static int open_raft(struct store *s, const struct dlog_found *found, struct err
   return 0;
 }
 
+/* The snapshot thread has just verified the file. Hashing it again would block the event loop for seconds. */
 int store_replace_map(struct store *s, struct err *err) {
-  return rebuild(s, dlog_first(s->log), err);
+  return rebuild(s, dlog_first(s->log), false, err);
 }
 
 /* A leader's snapshot arrived, and the process ended before the log followed it. */

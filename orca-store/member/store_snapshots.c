@@ -81,6 +81,11 @@ void store_snapshots_logged(struct store *s, size_t bytes) {
 
 void store_snapshots_check(struct store *s) {
   uint64_t applied = kv_state(s->kv)->applied_index;
+
+  /* A new leader may send entries instead of the rest of a snapshot. The partial file would block this member's own snapshots. */
+  if (applied >= s->snapshots.receiving.meta.raft.index)
+    snapshot_receive_stop(s);
+
   /* Each snapshot copies the whole state: with a fixed interval, the cost of a write would grow with it. */
   bool log_is_large = s->snapshots.bytes >= s->snapshots.each_bytes && s->snapshots.bytes >= s->snapshots.newest_size;
   if (!s->snapshots.runs && s->snapshots.receiving.fd < 0 && loop_now(s->loop) >= s->snapshots.not_before &&
@@ -161,6 +166,8 @@ static void job_ended(void *arg) {
 int store_copy(struct store *s, bool whole_log, store_copy_fn *done, void *arg, struct err *err) {
   if (s->snapshots.runs)
     return err_set(err, ERR_BUSY, "a snapshot is in progress: try again");
+
+  snapshot_receive_stop(s); /* it uses the same temporary file; the leader starts again */
   s->snapshots.job = (struct store_job){.kind = JOB_COPY_OUT, .whole_log = whole_log, .done = done, .arg = arg};
   if (snapshot_begin(disk_posix(), s->snap_dir, s->snapshots.job.path, err) < 0)
     return -1;
