@@ -37,7 +37,8 @@ static void end(struct snapshot_sending *sending) {
   free(sending);
 }
 
-static void fail(struct snapshot_sending *sending) {
+/* The core then probes the member, and requests another snapshot if the log has been compacted meanwhile. */
+static void finish(struct snapshot_sending *sending) {
   struct store *s = sending->s;
   struct raft_event ev = {.type = RAFT_EV_SNAPSHOT_SENT, .peer = sending->to, .ok = false};
   end(sending);
@@ -87,7 +88,7 @@ static void on_again(void *arg) {
   }
 
   if (loop_now(s->loop) - sending->progress_at > MAX_STALL_NS || sending->fd < 0 || send_chunk(sending) < 0) {
-    fail(sending);
+    finish(sending);
     return;
   }
 
@@ -123,8 +124,11 @@ bool snapshot_send_answer(struct store *s, const Raft__Message *message) {
   for (struct snapshot_sending *sending = s->snapshots.sending; sending; sending = sending->next) {
     if (sending->to != from || PB_GET(message, term, 0) != raft_term(s->raft))
       continue;
+
     if (!PB_GET(reply, ok, false) || !reply->has_next_offset) {
-      end(sending);
+      bool is_of_earlier_snapshot = PB_GET(reply, ok, false) && PB_GET(reply, match, 0) < sending->meta.raft.index;
+      if (!is_of_earlier_snapshot)
+        finish(sending);
       return false;
     }
 

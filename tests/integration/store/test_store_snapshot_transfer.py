@@ -13,6 +13,8 @@ pytestmark = [pytest.mark.raft, pytest.mark.long]
 
 CLONE_NEWNET = 0x40000000
 MIB = 1 << 20
+LIMIT_LINK = "tc qdisc add dev lo root tbf rate 12mbit burst 128k latency 50ms"  # a chunk takes longer than the first timeout
+RELEASE_LINK = "tc qdisc del dev lo root"
 
 
 @pytest.fixture
@@ -63,14 +65,13 @@ def test_a_slow_link_is_not_filled_with_duplicate_chunks(private_network):
         leader.ctl("put", "/before", "1")
         write_until_snapshot(leader, leader)
 
-        # A chunk of 1 MiB takes longer than the first timeout.
-        run("tc qdisc add dev lo root tbf rate 12mbit burst 128k latency 50ms")
+        run(LIMIT_LINK)
         start = bytes_read(leader)
         new = stores.add("m2")
         wait_for(lambda: bytes_received(new) >= 12 * MIB, 90, message="12 MiB have arrived")
         assert bytes_read(leader) - start <= bytes_received(new) + 8 * MIB
 
-        run("tc qdisc del dev lo root")
+        run(RELEASE_LINK)
         wait_for_key(new, "/before")
 
 
@@ -83,6 +84,22 @@ def test_a_member_creates_snapshots_after_it_has_received_one():
         new = stores.add("m2")
         wait_for_key(new, "/after")
         write_until_snapshot(leader, new)
+
+
+def test_a_member_catches_up_if_the_leader_creates_a_snapshot_during_the_transfer(private_network):
+    with StoreGroup(1) as stores:
+        leader = stores.leader()
+        write_until_snapshot(leader, leader)
+
+        run(LIMIT_LINK)
+        new = stores.add("m2")
+        wait_for(lambda: bytes_received(new), 60, message="the transfer has started")
+        leader.ctl("bench", "--total", "110000", "--value-size", "16", "--outstanding", "256", timeout=120)
+        wait_for(lambda: leader.log().count("snapshot created") > 1, 60, message="a second snapshot")
+        leader.ctl("put", "/after", "1")
+
+        run(RELEASE_LINK)
+        wait_for_key(new, "/after")
 
 
 def test_a_member_restarts_after_an_election_during_the_verification():
