@@ -25,7 +25,7 @@
 #include "orca-apiserver/gateway/master_keys.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/listeners.h"
-#include "orca-apiserver/state/volumes/volume_adoption.h"
+#include "orca-apiserver/state/backups/recovery_hold.h"
 #include "orca-apiserver/state_existed.h"
 #include "orca-apiserver/store_members.h"
 

@@ -1482,6 +1482,7 @@ schemas:
             reason: {type: string}
       operation: {type: string}
       state_saved: *time
+      newer_state_saved: *time
       images:
         type: array
         items:
@@ -1509,6 +1510,8 @@ schemas:
             volume: {type: string}
             action: {type: string, enum: [keep, restore, anew, wait, lost, archive, replica]}
             unverified: {type: boolean}
+            undecided: {type: boolean}
+            newer_backup: {type: string}
             database: {type: string}
             member: {type: integer}
             archive: {type: string}

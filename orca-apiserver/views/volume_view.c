@@ -22,6 +22,7 @@
 #include "orca-apiserver/views/standby_view.h"
 
 #define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name
+#define DOUBT(name) MODEL__COPY_DOUBT__DOUBT_##name
 #define NAMED_IN_REFUSAL 3
 #define SEED_NOTE_MAX 800
 
@@ -314,13 +315,31 @@ static struct recovery_option standby_option(const struct api_cache *cache, cons
   return (struct recovery_option){standby->moment_ms, text};
 }
 
+static const char *doubt_text(const Model__VolumeCopy *copy) {
+  switch (copy->doubt) {
+  case DOUBT(UNDATED):
+  case DOUBT(SUPERSEDED):
+    return " and may be much older";
+  case DOUBT(INCOMPLETE):
+    return " and may be incomplete";
+  case DOUBT(REACTIVATED):
+    return ", unless it was activated again later";
+  default:
+    return "";
+  }
+}
+
+static bool is_last_resort(const Model__VolumeCopy *copy) {
+  return copy->doubt == DOUBT(SUPERSEDED) || (copy->doubt == DOUBT(INCOMPLETE) && !copy->moment_ms);
+}
+
 static struct recovery_option old_copy_option(const Model__VolumeCopy *copy, const char *id) {
   char time[32];
   minute_text(copy->since_ms, time);
 
-  char *text = xasprintf(" `orcactl volume revert %s %u` activates the copy on %s, which lacks all data written after %s.", id, copy->number,
-                         copy->node, time);
-  return (struct recovery_option){copy->since_ms, text};
+  char *text = xasprintf(" `orcactl volume revert %s %u` activates the copy on %s, which lacks all data written after %s%s.", id, copy->number,
+                         copy->node, time, doubt_text(copy));
+  return (struct recovery_option){is_last_resort(copy) ? 0 : copy->since_ms, text};
 }
 
 static struct recovery_option backup_option(const Model__Backup *backup, const char *kind) {

@@ -99,6 +99,13 @@ static char *restore_warning(const struct api *api, const struct recovery_volume
   if (!*warning && v->record && backup_predates_volume(&api->cache, v->backup, v->record))
     api_set_text(&warning, "the volume was deleted and created again after this backup");
 
+  const Model__VolumeCopy *standby = v->record ? volume_standby(v->record) : NULL;
+  if (standby && node_found_copy(&api->cache, standby->node, standby->name)) {
+    AUTO_FREE char *earlier = TAKE(warning);
+    warning = xasprintf("%s%s%s has a standby copy, which may be newer and is kept as an old copy: see `orcactl volume inspect`", earlier,
+                        *earlier ? "; " : "", standby->node);
+  }
+
   AUTO_FREE char *mismatch = backup_mismatch(&api->cache, &api->keyring, v->backup);
   return xasprintf("%s%s%s", warning, *warning && mismatch ? "; " : "", PB_STR(mismatch));
 }
@@ -128,10 +135,17 @@ static void volume_json(const struct api *api, const char *id, const struct reco
   char backup[BACKUP_ID_MAX] = "";
   if (v->backup)
     backup_id(v->backup, backup);
+
+  char newer[BACKUP_ID_MAX] = "";
+  if (v->newer_backup)
+    backup_id(v->newer_backup, newer);
+
   api_json_object(json, NULL);
   api_json_str(json, "volume", id);
   api_json_str(json, "action", recovery_action_name(v->action));
   api_json_bool(json, "unverified", recovery_is_unverified(v));
+  api_json_bool(json, "undecided", v->undecided);
+  api_json_str(json, "newer_backup", newer);
   api_json_str(json, "node", v->node);
   api_json_str(json, "backup", backup);
   api_json_time(json, "from", v->backup ? v->backup->ended_ms : 0);
@@ -172,8 +186,18 @@ static void images_json(const struct api_cache *cache, struct api_json *json) {
 }
 
 static int64_t state_saved_ms(const struct api_cache *cache) {
-  const Model__Backup *backup = backup_newest_of_cluster(cache);
+  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
+  if (state->has_saved_ms)
+    return state->saved_ms;
+
+  const Model__Backup *backup = backup_newest_of_cluster(cache); /* an earlier release started the hold */
   return backup ? backup->requested_ms : 0;
+}
+
+/* Returns the time of a cluster backup that is newer than the restored state, or 0. */
+static int64_t newer_state_ms(const struct api_cache *cache) {
+  const Model__Backup *backup = backup_newest_of_cluster(cache);
+  return backup && backup->requested_ms > state_saved_ms(cache) ? backup->requested_ms : 0;
 }
 
 static const char *why_unused(const struct recovery_plan *plan, const char *volume, const Model__Backup *backup) {
@@ -303,6 +327,7 @@ static void reply(struct api_request *r, const struct api_smap *released) {
     host_paths_json(cache, false, &json);
   api_json_array_end(&json);
   api_json_time(&json, "state_saved", final ? state_saved_ms(cache) : 0);
+  api_json_time(&json, "newer_state_saved", final ? newer_state_ms(cache) : 0);
   const Model__Operation *operation = released ? operation_newest(cache, OPERATION_RESTORE_CLUSTER) : recovery_unfinished(cache);
   api_json_str(&json, "operation", operation && !held ? operation->id : "");
   api_reply_end(r);

@@ -10,11 +10,11 @@
 #include "common/spec/engines/backup_rules.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/backups/interrupted_rollback.h"
+#include "orca-apiserver/state/backups/recovery_hold.h"
 #include "orca-apiserver/state/commands/command_runs.h"
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
-#include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define NOT_VERIFIED "was neither restored nor verified, and its driver's storage may be empty: check the data"
@@ -46,12 +46,13 @@ static struct recovery_volume *add(struct recovery_plan *plan, const char *proje
 /* ---- the plan ---- */
 
 /* A node that is there, and has not said which volumes it has, may have any. */
-static const char *survivor_of(const struct api_cache *cache, const Model__VolumeRecord *record) {
+static struct volume_outcome outcome_of(const struct api_cache *cache, const Model__VolumeRecord *record) {
   const char *home = volume_home(record);
   const Model__NodeStatus *status = api_cache_node_status(cache, home);
+  struct volume_outcome outcome = volume_hold_outcome(cache, record);
   if (status && !node_is_gone(cache, home) && !(status->storage && status->storage->listed))
-    return home;
-  return volume_survives_on(cache, record);
+    outcome.node = home;
+  return outcome;
 }
 
 /* Returns the directory that the local driver binds the volume to, or NULL. Accepts NULL. */
@@ -107,8 +108,11 @@ static void add_recorded(const struct api_cache *cache, struct recovery_plan *pl
         (record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH && !is_lost_host_path(cache, record)))
       continue;
     struct recovery_volume *v = add(plan, PB_STR(record->project), PB_STR(record->name), PB_STR(record->slot));
-    const char *survivor = MUTANT(RESTORE_OVER_LIVING) || is_lost_host_path(cache, record) ? NULL : survivor_of(cache, record);
+    const struct volume_outcome outcome = outcome_of(cache, record);
+    const char *survivor = MUTANT(RESTORE_OVER_LIVING) || is_lost_host_path(cache, record) ? NULL : outcome.node;
     v->record = record;
+    v->undecided = outcome.undecided;
+    v->newer_backup = outcome.newer_backup;
     v->node = survivor ? survivor : *v->slot && !record->member ? v->slot : volume_home(record);
     v->action = survivor ? RECOVERY_KEEP : RECOVERY_LOST;
   }
@@ -421,11 +425,9 @@ static const Model__Backup *best_backup_of(const struct api_cache *cache, const 
   struct api_records all = api_records_of_project(cache, API_BACKUPS, v->project);
   const Model__Backup *best = NULL;
 
-  for (const Model__Backup *b; (b = api_next(&all));) {
-    bool has_volume = names_contain(b->volumes, b->n_volumes, v->name) && strcmp(backup_restore_slot(cache, b), v->slot) == 0;
-    if (has_volume && backup_is_restorable(b) && recovery_prefers(cache, b, best))
+  for (const Model__Backup *b; (b = api_next(&all));)
+    if (backup_has_volume(cache, b, v->name, v->slot) && backup_is_restorable(b) && recovery_prefers(cache, b, best))
       best = b;
-  }
   return best;
 }
 

@@ -24,6 +24,8 @@ struct recovery_volume { /* pointers are borrowed from the cache */
   const char *node; /* that keeps it, or that had it; may be "" */
   const Model__Backup *backup;
   const Model__Service *database;
+  bool undecided; /* RECOVERY_KEEP, but lost until the user chooses its data: see struct volume_outcome */
+  const Model__Backup *newer_backup;
 };
 struct recovery_plan {
   struct api_smap volumes; /* PROJECT/NAME[@SLOT] → struct recovery_volume */

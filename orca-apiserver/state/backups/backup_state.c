@@ -149,6 +149,10 @@ const char *backup_restore_slot(const struct api_cache *cache, const Model__Back
   return per_node || volume_exists(volume_get(cache, b->project, b->volumes[0], b->node, NULL)) ? b->node : "";
 }
 
+bool backup_has_volume(const struct api_cache *cache, const Model__Backup *b, const char *name, const char *slot) {
+  return names_contain(b->volumes, b->n_volumes, name) && strcmp(backup_restore_slot(cache, b), slot) == 0;
+}
+
 bool backup_node_may_read(const struct api_cache *cache, const Model__Backup *backup, const char *node) {
   if (!node_can_work(cache, node))
     return false;

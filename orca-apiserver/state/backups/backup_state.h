@@ -30,6 +30,7 @@ const char *backup_gap_text(Model__BackupGap gap);                            /*
 
 /* The slot whose volumes a restore in place fills. Backups of an earlier release name only their node. */
 const char *backup_restore_slot(const struct api_cache *cache, const Model__Backup *backup);
+bool backup_has_volume(const struct api_cache *cache, const Model__Backup *backup, const char *name, const char *slot);
 bool backup_is_newest_whole(const struct api_cache *cache, const Model__Backup *backup); /* among those of its service with that slot */
 /* Whether the node can work now, and may get the backup's password. */
 bool backup_node_may_read(const struct api_cache *cache, const Model__Backup *backup, const char *node);

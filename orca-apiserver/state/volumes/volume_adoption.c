@@ -8,9 +8,8 @@
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define OLD_COPIES_MAX 64u /* of one volume: reports can't make its record grow without a limit */
-#define UNDECIDED                                                                                                                                    \
-  "several nodes have a copy, and none is in use: list them with `orcactl volume inspect`, then choose one with `orcactl volume revert`"
-#define UNCONFIRMED "a node has an untracked copy: activate it with `orcactl volume revert`"
+#define UNDECIDED "several nodes have a copy, and none is in use: choose one with `orcactl volume revert`"
+#define FOUND "found on its node"
 
 static Model__VolumeStorage storage_by_specs(const struct api_cache *cache, const char *project, const char *name) {
   const Model__Volume *definition = volume_definition(cache, project, name);
@@ -39,6 +38,16 @@ static const Model__Instance *user_on(const struct api_cache *cache, const char 
     user = instance;
   }
   return user;
+}
+
+static const Model__VolumeCopy *add_found_copy(const struct volume_edit *edit, Model__VolumeRecord *record, const char *node, const char *name,
+                                               bool is_current) {
+  if (is_current)
+    return volume_add_copy(edit, record, node, name, MODEL__COPY_ROLE__COPY_CURRENT, FOUND);
+
+  Model__VolumeCopy *copy = volume_add_copy(edit, record, node, name, MODEL__COPY_ROLE__COPY_OLD, FOUND);
+  PB_SET(copy, doubt, MODEL__COPY_DOUBT__DOUBT_UNDATED);
+  return copy;
 }
 
 /* ---- the upgrade ---- */
@@ -72,7 +81,7 @@ static void record_copy(struct volume_edit *edit, Model__VolumeRecord *record, M
     volume_create(edit, record, storage, MODEL__VOLUME_STATE__VOLUME_LOST);
     api_set_text(&record->reason, UNDECIDED);
   }
-  volume_add_copy(edit, record, node, plain, counts ? MODEL__COPY_ROLE__COPY_CURRENT : MODEL__COPY_ROLE__COPY_OLD, "found on its node");
+  add_found_copy(edit, record, node, plain, counts);
   if (counts)
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
 }
@@ -131,15 +140,12 @@ static void resume_moved_services(struct volume_edit *edit) {
   }
 }
 
-static void put_storage(const struct api_cache *cache, int64_t recorded_ms, int64_t held_ms, struct storec_txn *txn) {
+static void mark_recorded(const struct volume_edit *edit) {
   uint64_t mod;
-  const Model__StorageState *stored = api_record_at(cache, API_STORAGE, KEY_STORAGE, &mod);
+  const Model__StorageState *stored = api_record_at(edit->cache, API_STORAGE, KEY_STORAGE, &mod);
   Model__StorageState state = stored ? *stored : (Model__StorageState)MODEL__STORAGE_STATE__INIT;
-  if (recorded_ms)
-    PB_SET(&state, recorded_ms, recorded_ms);
-  state.has_held_ms = held_ms != 0;
-  state.held_ms = held_ms;
-  api_put_at(txn, KEY_STORAGE, mod, &state.base);
+  PB_SET(&state, recorded_ms, edit->now_ms);
+  api_put_at(edit->txn, KEY_STORAGE, mod, &state.base);
 }
 
 bool volumes_migrate(struct volume_edit *edit) {
@@ -157,7 +163,7 @@ bool volumes_migrate(struct volume_edit *edit) {
   if (volume_edit_is_full(edit))
     return true;
   resume_moved_services(edit);
-  put_storage(edit->cache, edit->now_ms, state ? state->held_ms : 0, edit->txn);
+  mark_recorded(edit);
   return true;
 }
 
@@ -224,7 +230,7 @@ static bool find_owner(const struct api_cache *cache, const char *node, const Mo
   return has_room(volume_get(cache, project, name, slot, NULL), found);
 }
 
-static bool has_snapshot_name(const char *copy) {
+bool volume_copy_has_snapshot_name(const char *copy) {
   return strncmp(copy, SNAPSHOT_COPY_PREFIX, strlen(SNAPSHOT_COPY_PREFIX)) == 0;
 }
 
@@ -235,19 +241,17 @@ static void adopt(struct volume_edit *edit, Model__VolumeRecord *record, const c
     return;
 
   /* It may be incomplete, or modified by a sandbox, although its labels name this volume. */
-  if (has_snapshot_name(found->name)) {
-    volume_set_orphaned_snapshot(edit, volume_add_copy(edit, record, node, found->name, MODEL__COPY_ROLE__COPY_SNAPSHOT, "found on its node"));
+  if (volume_copy_has_snapshot_name(found->name)) {
+    volume_set_orphaned_snapshot(edit, volume_add_copy(edit, record, node, found->name, MODEL__COPY_ROLE__COPY_SNAPSHOT, FOUND));
     return;
   }
 
   if (first) {
     volume_create(edit, record, storage_by_specs(edit->cache, record->project, record->name), MODEL__VOLUME_STATE__VOLUME_LOST);
-    api_set_text(&record->reason, UNCONFIRMED);
+    api_set_text(&record->reason, VOLUME_REASON_UNCONFIRMED);
   }
   bool shared = first && record->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED;
-  const Model__VolumeCopy *copy =
-      volume_add_copy(edit, record, shared ? "" : node, found->name, trusted || shared ? MODEL__COPY_ROLE__COPY_CURRENT : MODEL__COPY_ROLE__COPY_OLD,
-                      "found on its node");
+  const Model__VolumeCopy *copy = add_found_copy(edit, record, shared ? "" : node, found->name, trusted || shared);
   if (trusted || shared)
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
   volume_edit_event(edit, record, trusted ? "info" : "warn", "volume.copy_found", "has an untracked copy on %s: %s %u", node,
@@ -277,106 +281,4 @@ bool volumes_await_adoption(const struct api_cache *cache) {
       if (find_owner(cache, PB_STR(status->name), status->storage->copies[i], &owner))
         return true;
   return false;
-}
-
-/* ---- a restored state ---- */
-
-void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct storec_txn *txn) {
-  struct api_records all = api_records(cache, API_NODE_STATUS);
-  Model__NodeVolumes unknown = MODEL__NODE_VOLUMES__INIT;
-  for (const Model__NodeStatus *stored; (stored = api_next(&all));) {
-    Model__NodeStatus status = *stored; /* shares its texts */
-    status.storage = &unknown;          /* what a node had before the loss must not pass for what it has now */
-    if (stored->storage)
-      api_put_at(txn, all.key, all.mod, &status.base);
-  }
-  put_storage(cache, 0, now_ms, txn);
-}
-
-/* Whether a node that answers has the copy; the name of another node's copy on the same Docker does not count. */
-static const Model__FoundCopy *living(const struct api_cache *cache, const Model__VolumeCopy *copy) {
-  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(copy->node));
-  return status && !node_is_gone(cache, copy->node) ? node_found_copy(cache, copy->node, copy->name) : NULL;
-}
-
-/* Returns whether the copy can never have become the active one. */
-static bool is_snapshot(const Model__VolumeCopy *copy) {
-  return copy->role == MODEL__COPY_ROLE__COPY_SNAPSHOT || has_snapshot_name(PB_STR(copy->name));
-}
-
-/* The copy that counts after the hold. Another copy may have come into use after the state was saved: without a container that has one, nobody can
- * tell. Only the loss of the recorded copy's node outweighs a copy that was old then. NULL: none counts; *ret_undecided: because of that doubt. */
-static const Model__VolumeCopy *survivor(const struct api_cache *cache, const Model__VolumeRecord *record, bool *ret_undecided) {
-  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
-  const Model__VolumeCopy *current = volume_current(record), *used = NULL;
-  bool home_answers = current && !node_is_gone(cache, current->node);
-  size_t later = 0;
-  for (size_t i = 0; i < record->n_copies; i++) {
-    const Model__VolumeCopy *copy = record->copies[i];
-    const Model__FoundCopy *found = copy->content_only || is_snapshot(copy) ? NULL : living(cache, copy);
-    if (found && found->in_use && (!used || copy == current))
-      used = copy;
-    later += found && copy != current && (home_answers || copy->role == MODEL__COPY_ROLE__COPY_NEW || (state && copy->since_ms >= state->held_ms));
-  }
-  *ret_undecided = !used && later;
-  return used ? used : !later && current && living(cache, current) ? current : NULL;
-}
-
-const char *volume_survives_on(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  bool undecided;
-  const char *home = volume_home(record);
-  if (!volume_exists(record))
-    return NULL;
-  if (record->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED)
-    return "";
-  if (record->storage != MODEL__VOLUME_STORAGE__STORAGE_DOCKER || node_has_earlier_release(cache, home))
-    return node_is_gone(cache, home) ? NULL : home;
-  const Model__VolumeCopy *copy = survivor(cache, record, &undecided);
-  for (size_t i = 0; undecided && !copy && i < record->n_copies; i++) /* nothing is restored over these either */
-    copy = living(cache, record->copies[i]) ? record->copies[i] : NULL;
-  return copy ? copy->node : NULL;
-}
-
-static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *cached) {
-  bool undecided;
-  const Model__VolumeCopy *current = volume_current(cached), *counts = survivor(edit->cache, cached, &undecided);
-  bool has_candidates = false;
-  for (size_t i = 0; i < cached->n_copies; i++)
-    has_candidates |= !is_snapshot(cached->copies[i]);
-
-  bool pending = cached->standby != NULL;
-  for (size_t i = 0; i < cached->n_copies; i++)
-    pending |= cached->copies[i]->role == MODEL__COPY_ROLE__COPY_DISCARDED || cached->copies[i]->expires_ms;
-  if (!cached->operation && !pending && !undecided && (!counts || counts == current))
-    return;
-  Model__VolumeRecord *record = volume_edit_record(edit, cached);
-  if (volume_replacement(record))
-    PB_SET(record, state, record->operation->state_before);
-  pb_free(record->operation);
-  record->operation = NULL;
-  pb_free(record->standby);
-  record->standby = NULL;
-  for (size_t i = 0; i < record->n_copies; i++) /* they may have changed roles any number of times */
-    if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_STANDBY || record->copies[i]->role == MODEL__COPY_ROLE__COPY_SPARE)
-      api_set_text(&record->copies[i]->origin, "replicated, possibly incomplete");
-  /* Any of them may have come into use after the state was saved, on a node that does not answer now: none is deleted by itself. */
-  for (size_t i = 0; i < cached->n_copies; i++)
-    if (!is_snapshot(cached->copies[i]) && (cached->copies[i] != current || undecided || (counts && counts != current)))
-      volume_set_role(edit, record, cached->copies[i]->number, MODEL__COPY_ROLE__COPY_OLD, false);
-  if (undecided) {
-    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, UNDECIDED);
-  } else if (counts && counts != current) {
-    volume_set_role(edit, record, counts->number, MODEL__COPY_ROLE__COPY_CURRENT, false);
-    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
-    volume_edit_event(edit, record, "warn", "volume.kept", "keeps copy %u on %s active, because it is in use", counts->number, counts->node);
-  } else if (!volume_exists(record) && has_candidates) {
-    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, UNCONFIRMED);
-  }
-}
-
-void volumes_release_cluster(struct volume_edit *edit) {
-  struct api_records all = api_records_with_sandboxes(edit->cache, API_VOLUMES);
-  for (const Model__VolumeRecord *record; (record = api_next(&all));)
-    release_volume(edit, record);
-  put_storage(edit->cache, 0, 0, edit->txn);
 }

@@ -5,6 +5,8 @@
 
 #include "orca-apiserver/state/volumes/volume_edit.h"
 
+#define VOLUME_REASON_UNCONFIRMED "a node has an untracked copy: activate it with `orcactl volume revert`"
+
 /* Makes the records of all volumes that an earlier release has left, and then sets StorageState.recorded_ms. Where there are several copies, the one
  * in use counts. Returns false once that is done; until then nothing else may write records. */
 bool volumes_migrate(struct volume_edit *edit);
@@ -16,11 +18,6 @@ void volumes_adopt_found(struct volume_edit *edit, const Model__NodeStatus *stat
  * recovery hold must continue until the copy is recorded. */
 bool volumes_await_adoption(const struct api_cache *cache);
 
-/* Holds a cluster whose state was restored: see cluster_is_held(). Its records may be older than what the nodes have. */
-void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct storec_txn *txn);
-/* What the end of the hold would make of a volume. NULL: no node that answers has it. Else the node whose copy stays in use; borrowed. */
-const char *volume_survives_on(const struct api_cache *cache, const Model__VolumeRecord *record);
-/* Ends the hold. Operations of the restored state are dropped, and a copy that a container uses on a node that answers becomes the current one. */
-void volumes_release_cluster(struct volume_edit *edit);
+bool volume_copy_has_snapshot_name(const char *copy);
 
 #endif

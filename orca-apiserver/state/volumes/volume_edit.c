@@ -195,6 +195,8 @@ void volume_set_role(const struct volume_edit *edit, Model__VolumeRecord *record
   PB_SET(copy, since_ms, edit->now_ms);
   copy->has_expires_ms = role == MODEL__COPY_ROLE__COPY_OLD && expires;
   copy->expires_ms = copy->has_expires_ms ? edit->now_ms + VOLUME_OLD_COPY_DAYS * DAY_MS : 0;
+  copy->has_doubt = false;
+  copy->doubt = MODEL__COPY_DOUBT__DOUBT_NONE;
   api_set_text(&copy->replaced_by, NULL);
   pb_free(copy->snapshot);
   copy->snapshot = NULL;

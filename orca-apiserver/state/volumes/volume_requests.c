@@ -579,6 +579,8 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
     const Model__VolumeCopy *copy = record->copies[i];
     Model__VolumeCopy *moved = volume_add_copy(edit, to, PB_STR(copy->node), copy->name, copy->role, copy->origin);
     moved->since_ms = copy->since_ms;
+    moved->has_doubt = copy->has_doubt;
+    moved->doubt = copy->doubt;
     moved->has_moment_ms = copy->has_moment_ms;
     moved->moment_ms = copy->moment_ms;
     moved->has_expires_ms = copy->has_expires_ms;

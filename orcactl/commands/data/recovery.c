@@ -94,7 +94,12 @@ static void volume_row(struct table *t, const json_t *v) {
   const char *action = json_text(v, "action"), *node = json_text(v, "node"), *volume = json_text(v, "volume"), *from = json_text(v, "from");
   const json_t *unlisted = json_object_get(v, "unlisted_nodes");
   table_cell(t, TABLE_PLAIN, volume);
-  if (json_flag(v, "unverified"))
+  if (*json_text(v, "newer_backup"))
+    table_cellf(t, TABLE_RED, "unavailable until you choose: the copy on %s may be outdated, because another node has since created backup %s", node,
+                json_text(v, "newer_backup"));
+  else if (json_flag(v, "undecided"))
+    table_cellf(t, TABLE_RED, "unavailable until you choose: no copy is in use. Run `orcactl status` afterward for the options");
+  else if (json_flag(v, "unverified"))
     table_cellf(t, TABLE_YELLOW, "NOT verified: its driver's storage%s%s is used as it is, and may be empty", *node ? " on " : "", node);
   else if (strcmp(action, "keep") == 0 && json_array_size(unlisted))
     table_cellf(t, TABLE_YELLOW, "kept on %s, but %s%s may have a newer copy", node, json_as_text(json_array_get(unlisted, 0)),
@@ -122,6 +127,16 @@ static void print_state_age(const json_t *plan) {
   const char *saved = json_text(plan, "state_saved");
   if (strlen(saved) > 11)
     view_say(stdout, "The cluster's state is from %.10s %.8s UTC (%s). Repeat any later deploys and secret changes.", saved, saved + 11, WHEN(saved));
+
+  const char *newer = json_text(plan, "newer_state_saved");
+  if (strlen(newer) > 11)
+    view_say(stdout,
+             "Warning: a cluster backup from %.10s %.8s UTC (%s) is newer than this state. To use it instead, do not confirm this plan: find its "
+             "target with "
+             "`orcactl backup list _/cluster`, and see "
+             "\"The only master lost its state\" in the disaster recovery guide.",
+             newer, newer + 11, WHEN(newer));
+
   view_say(stdout, "After the restore, the infra repository and application repositories deploy any commit that is newer than the state, "
                    "including its release command. Revert any bad commit first.");
 }

@@ -1,4 +1,5 @@
 """docs/services/volumes.md: a volume that is missing is lost, not new, and nothing starts on another copy unless somebody asks for that."""
+import datetime
 import json
 import re
 import subprocess
@@ -241,6 +242,10 @@ def recovery(c):
     return c.api("GET", "/api/v1/recovery").json()
 
 
+def timestamp(text):
+    return datetime.datetime.fromisoformat(text).timestamp()
+
+
 def restore_state(c):
     c.stop()
     (c.run / "state/store").rename(c.dir / "store.before")
@@ -265,6 +270,49 @@ def test_a_state_that_is_restored_by_hand_keeps_the_copy_in_use(cluster):
     wait_for(lambda: [one["Name"][-2:] for one in c.containers("shop/db")] == [".1"], message="only the state's instance has a container")
     runs_on(c, "n1")
     assert read(c) == "newer"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
+@pytest.mark.parametrize("outdated_copy", ["idle", "in-use"])
+def test_a_recovery_does_not_run_a_service_on_a_copy_that_a_backup_supersedes(outdated_copy):
+    with Cluster() as c:
+        n2 = c.join("n2")
+        (c.infra / "cluster.toml").write_text(backups.settings(backups.local(c.dir / "disk")))
+        deploy_on(c, "n1", service())
+        write(c, "earlier")
+        c.ctl("backup", "key")
+        store_snapshot(c, "save")
+        saved = time.time()
+
+        c.ctl("volume", "move", "shop/data", "n2", "--yes")
+        runs_on(c, "n2")
+        write(c, "newer")
+        c.ctl("backup", "create", "shop/db")
+        c.ctl("backup", "create", "_/cluster")
+        if outdated_copy == "in-use":  # as after the restart of a node that was powered off
+            c.ctl("volume", "revert", "shop/data", "1", "--yes")
+            runs_on(c, "n1")
+
+        n2.cut_power()
+        restore_state(c)
+        plan = wait_for(lambda: not (state := recovery(c))["waits_for"] and state, 150, every=0.5, message="the plan is final")
+        assert [(v["undecided"], v["newer_backup"]) for v in plan["volumes"]] == [(True, "shop.db.1")]
+        assert timestamp(plan["state_saved"]) <= saved < timestamp(plan["newer_state_saved"])
+
+        done = c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=180)
+        assert done.returncode == 1, done.stdout + done.stderr
+        assert "the copy on n1 may be outdated" in done.stdout and "is newer than this state" in done.stdout, done.stdout
+        wait_for(lambda: not c.running("shop/db"), 30, message="nothing runs on the outdated copy")
+
+        (problem,) = [p for p in c.api("GET", "/api/v1/status").json()["problems"] if p.startswith("volume shop/data is lost")]
+        advice = re.findall(r"`orcactl ([^`]+)`", problem)
+        assert advice[:2] == ["backup restore shop.db.1", "volume revert shop/data 1"], problem
+
+        c.ctl(*advice[0].split(), "--yes")
+        runs_on(c, "n1")
+        assert read(c) == "newer"
+        c.ctl("operations", "retry", recovery(c)["operation"], timeout=120)
 
 
 @pytest.mark.long

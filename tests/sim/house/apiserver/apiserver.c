@@ -11,7 +11,7 @@
 #include "orca-apiserver/gateway/gateway.h"
 #include "orca-apiserver/rest/api.h"
 #include "orca-apiserver/rest/own_request.h"
-#include "orca-apiserver/state/volumes/volume_adoption.h"
+#include "orca-apiserver/state/backups/recovery_hold.h"
 #include "tests/sim/house/house.h"
 #include "tests/sim/house/parts.h"
 #include "tests/sim/house/storage.h"

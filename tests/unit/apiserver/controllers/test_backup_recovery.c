@@ -9,6 +9,7 @@
 #include "orca-apiserver/state/backups/backup_records.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/backups/backup_restore.h"
+#include "orca-apiserver/state/backups/recovery_hold.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
@@ -288,6 +289,132 @@ static void test_kept_storage_of_a_driver_is_reported_as_unverified(void **state
   }
 }
 
+static const Model__VolumeRecord *data(const struct world *w) {
+  return volume_get(&w->api.cache, "shop", "data", "", NULL);
+}
+
+/* shop/data gets copy 2 on n1, which reports it. */
+static void put_second_copy(struct world *w, Model__CopyRole role, int64_t since_ms, int64_t moment_ms) {
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  edit.now_ms = since_ms;
+  Model__VolumeCopy *copy = volume_add_copy(&edit, volume_edit_record(&edit, data(w)), "n1", "-1-2-shop.data", role, "test");
+  PB_SET(copy, moment_ms, moment_ms);
+  PB_SET(copy, expires_ms, since_ms + 7 * DAY);
+  volume_edit_end(&edit);
+
+  commit(w, txn);
+  put_node(w, "n1", true, "-1-2-shop.data");
+}
+
+static void test_an_old_copy_keeps_its_date_when_the_home_server_is_replaced(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  put_node(w, "n2", true, NULL);
+  put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, T0 - DAY, 0);
+
+  assert_true(volume_hold_outcome(&w->api.cache, data(w)).undecided);
+  expect_plan_and_release(w, "shop/data keep 0; ");
+  assert_int_equal(volume_copy(data(w), 2)->since_ms, T0 - DAY);
+  assert_int_equal(volume_copy(data(w), 2)->doubt, MODEL__COPY_DOUBT__DOUBT_REACTIVATED);
+  assert_int_equal(volume_copy(data(w), 2)->expires_ms, 0);
+  world_free(w);
+}
+
+static void test_a_standby_copy_keeps_the_date_of_its_data(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  put_second_copy(w, MODEL__COPY_ROLE__COPY_STANDBY, T0, T0 - HOUR);
+
+  expect_plan_and_release(w, "shop/data restore 2; ");
+  assert_int_equal(volume_copy(data(w), 2)->since_ms, T0 - HOUR);
+  assert_int_equal(volume_copy(data(w), 2)->doubt, MODEL__COPY_DOUBT__DOUBT_INCOMPLETE);
+  world_free(w);
+}
+
+static void test_the_plan_reports_idle_copies_as_undecided(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, T0 - DAY, 0);
+
+  AUTO(recovery_plan_fini) struct recovery_plan plan;
+  recovery_plan(&w->api.cache, &plan);
+  assert_true(((const struct recovery_volume *)api_smap_get(&plan.volumes, "shop/data"))->undecided);
+
+  expect_plan_and_release(w, "shop/data keep 0; ");
+  assert_null(volume_current(data(w)));
+  assert_int_equal(volume_copy(data(w), 1)->doubt, MODEL__COPY_DOUBT__DOUBT_UNDATED);
+  world_free(w);
+}
+
+static void put_found_backup(struct world *w, uint64_t number, const char *node) {
+  Model__Backup *b = new_backup(number, T0 + (int64_t)number * DAY, "dddddddd");
+  api_set_text(&b->node, node);
+  PB_SET(b, found, true);
+  PB_SET(b, node_started_ms, b->requested_ms);
+  put_backup(w, b);
+}
+
+static void test_only_the_newest_backup_from_another_node_supersedes_a_copy(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  put_found_backup(w, 5, "n1");
+  assert_ptr_equal(volume_hold_outcome(&w->api.cache, data(w)).newer_backup, backup_number(w, 5));
+
+  put_found_backup(w, 6, "n2");
+  assert_false(volume_hold_outcome(&w->api.cache, data(w)).undecided);
+
+  put_found_backup(w, 7, "n1");
+  expect_plan_and_release(w, "shop/data keep 0; ");
+  assert_int_equal(data(w)->state, MODEL__VOLUME_STATE__VOLUME_LOST);
+  assert_int_equal(volume_copy(data(w), 1)->doubt, MODEL__COPY_DOUBT__DOUBT_SUPERSEDED);
+  world_free(w);
+}
+
+static void test_a_backup_supersedes_a_restarted_old_copy_but_not_a_found_one(void **state) {
+  (void)state;
+  for (int found = 0; found < 2; found++) {
+    struct world *w = held(false);
+    put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, found ? T0 + 9 * DAY : T0 - DAY, 0);
+    put_found_backup(w, 5, "n2");
+
+    AUTO_PB Model__NodeStatus *status = (void *)pb_clone(&api_cache_node_status(&w->api.cache, "n1")->base);
+    PB_SET(status->storage->copies[0], in_use, true);
+    put(w, KEY_NODE_STATUS "n1", &status->base);
+
+    assert_int_equal(volume_hold_outcome(&w->api.cache, data(w)).undecided, !found);
+    world_free(w);
+  }
+}
+
+static void test_the_hold_dates_the_state_by_its_own_records(void **state) {
+  (void)state;
+  for (int64_t event_ms = T0 - HOUR; event_ms <= T0 + HOUR; event_ms += 2 * HOUR) {
+    struct world *w = backup_world();
+    char key[KEY_MAX];
+    Model__Event event = MODEL__EVENT__INIT;
+    PB_SET(&event, ms, event_ms);
+    key_event(key, KEY_HISTORY_APISERVER, 1, 0);
+    put(w, key, &event.base);
+
+    for (int found = 0; found < 2; found++) {
+      Model__Backup *b = new_backup(1 + (uint64_t)found, T0 + found * DAY, "aaaaaaaa");
+      api_set_text(&b->project, BACKUP_CLUSTER_PROJECT);
+      api_set_text(&b->service, BACKUP_CLUSTER_NAME);
+      PB_SET(b, found, found);
+      put_backup(w, b);
+    }
+
+    struct storec_txn *txn = storec_txn_new();
+    volumes_hold_cluster(&w->api.cache, T0 + 2 * DAY, txn);
+    commit(w, txn);
+
+    const Model__StorageState *storage = api_record_at(&w->api.cache, API_STORAGE, KEY_STORAGE, NULL);
+    assert_int_equal(storage->saved_ms, event_ms > T0 ? event_ms : T0);
+    world_free(w);
+  }
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_missing_image_volume_does_not_favor_an_older_backup),
@@ -302,6 +429,12 @@ int main(void) {
       cmocka_unit_test(test_a_node_that_claims_a_volume_does_not_get_its_backup),
       cmocka_unit_test(test_a_master_that_does_not_lead_reads_progress_from_the_records),
       cmocka_unit_test(test_kept_storage_of_a_driver_is_reported_as_unverified),
+      cmocka_unit_test(test_an_old_copy_keeps_its_date_when_the_home_server_is_replaced),
+      cmocka_unit_test(test_a_standby_copy_keeps_the_date_of_its_data),
+      cmocka_unit_test(test_the_plan_reports_idle_copies_as_undecided),
+      cmocka_unit_test(test_only_the_newest_backup_from_another_node_supersedes_a_copy),
+      cmocka_unit_test(test_a_backup_supersedes_a_restarted_old_copy_but_not_a_found_one),
+      cmocka_unit_test(test_the_hold_dates_the_state_by_its_own_records),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,6 +5,7 @@
 #include "common/spec/spec_table.h"
 #include "orca-apiserver/controllers/volumes/volume_reconcile.h"
 #include "orca-apiserver/deploy/runtime/init_jobs.h"
+#include "orca-apiserver/state/backups/recovery_hold.h"
 #include "orca-apiserver/state/volumes/seed_versions.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
@@ -502,7 +503,7 @@ static void a_copy_in_use_outlives_a_state_from_before_its_move(void **state) {
   commit(w, &edit);
   report(w, "n1", true, COPIES("*-1-2-shop.data"), NULL);
   reconcile(w);
-  assert_string_equal(volume_survives_on(&w->api.cache, data(w)), "n1");
+  assert_string_equal(volume_hold_outcome(&w->api.cache, data(w)).node, "n1");
   edit = begin(w);
   volumes_release_cluster(&edit);
   commit(w, &edit);

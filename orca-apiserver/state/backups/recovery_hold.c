@@ -1,0 +1,237 @@
+#include "orca-apiserver/state/backups/recovery_hold.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+#include "common/bus/pb.h"
+#include "common/cleanup.h"
+#include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/volumes/volume_adoption.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+
+#define ROLE(name) MODEL__COPY_ROLE__COPY_##name
+#define DOUBT(name) MODEL__COPY_DOUBT__DOUBT_##name
+#define REASON_UNDECIDED "no copy is in use, and the restored state cannot tell which data is the newest"
+#define REASON_SUPERSEDED "another node has backed it up since the restored state, so its copy may be outdated"
+
+/* ---- the start of the hold ---- */
+
+static void put_hold(const struct api_cache *cache, int64_t held_ms, int64_t saved_ms, struct storec_txn *txn) {
+  uint64_t mod;
+  const Model__StorageState *stored = api_record_at(cache, API_STORAGE, KEY_STORAGE, &mod);
+  Model__StorageState state = stored ? *stored : (Model__StorageState)MODEL__STORAGE_STATE__INIT;
+
+  state.has_held_ms = state.has_saved_ms = held_ms != 0;
+  state.held_ms = held_ms;
+  state.saved_ms = saved_ms;
+  api_put_at(txn, KEY_STORAGE, mod, &state.base);
+}
+
+/* The scheduler's events do not count, because it may have started before the hold. */
+static int64_t last_event_ms(const struct api_cache *cache, int64_t now_ms) {
+  size_t count;
+  const struct api_smap_entry *events = api_cache_all(cache, API_HISTORY_APISERVER, &count);
+
+  for (size_t i = count; i > 0; i--) {
+    const struct api_object *object = events[i - 1].value;
+    AUTO_PB Model__Event *event = (Model__Event *)(void *)pb_unpack(&model__event__descriptor, object->bytes, object->len, NULL);
+    if (event && event->ms <= now_ms)
+      return event->ms;
+  }
+  return 0;
+}
+
+/* A cluster backup contains its own request. Call this before the scan adds backups that the state never knew. */
+static int64_t last_change_ms(const struct api_cache *cache, int64_t now_ms) {
+  struct api_records backups = api_records(cache, API_BACKUPS);
+  int64_t last_ms = last_event_ms(cache, now_ms);
+
+  for (const Model__Backup *backup; (backup = api_next(&backups));)
+    if (backup_is_cluster(backup) && !backup->found && backup->requested_ms <= now_ms)
+      last_ms = MAX(last_ms, backup->requested_ms);
+  return last_ms;
+}
+
+void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct storec_txn *txn) {
+  struct api_records all = api_records(cache, API_NODE_STATUS);
+  Model__NodeVolumes unknown = MODEL__NODE_VOLUMES__INIT;
+
+  for (const Model__NodeStatus *stored; (stored = api_next(&all));) {
+    Model__NodeStatus status = *stored; /* shares its texts */
+    status.storage = &unknown;          /* what a node had before the loss must not pass for what it has now */
+    if (stored->storage)
+      api_put_at(txn, all.key, all.mod, &status.base);
+  }
+
+  put_hold(cache, now_ms, last_change_ms(cache, now_ms), txn);
+}
+
+/* ---- the outcome for a volume ---- */
+
+/* Whether a node that answers has the copy; the name of another node's copy on the same Docker does not count. */
+static const Model__FoundCopy *living(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(copy->node));
+  return status && !node_is_gone(cache, copy->node) ? node_found_copy(cache, copy->node, copy->name) : NULL;
+}
+
+/* Returns whether the copy can never have become the active one. */
+static bool is_snapshot(const Model__VolumeCopy *copy) {
+  return copy->role == ROLE(SNAPSHOT) || volume_copy_has_snapshot_name(PB_STR(copy->name));
+}
+
+static bool is_found_during_hold(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
+  return state && copy->since_ms >= state->held_ms;
+}
+
+/* Returns the volume's newest backup if another node than the copy's created it after the state was saved: the volume was moved or restored there.
+ * Replication updates a member's outdated copy. Without node_started_ms, a backup may name the node that found it. */
+static const Model__Backup *backup_from_other_node(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
+  if (!state || record->member || record->storage != MODEL__VOLUME_STORAGE__STORAGE_DOCKER)
+    return NULL;
+
+  struct api_records all = api_records_of_project(cache, API_BACKUPS, record->project);
+  const Model__Backup *newest = NULL;
+  for (const Model__Backup *b; (b = api_next(&all));)
+    if (backup_is_restorable(b) && backup_has_volume(cache, b, record->name, PB_STR(record->slot)) && backup_is_newer(b, newest))
+      newest = b;
+
+  if (!newest || !newest->found || !newest->node_started_ms)
+    return NULL;
+
+  bool is_later = newest->requested_ms > MAX(copy->since_ms, state->saved_ms);
+  return is_later && strcmp(PB_STR(newest->node), PB_STR(copy->node)) != 0 ? newest : NULL;
+}
+
+/* Returns whether the copy may have come into use after the state was saved. Only the loss of the recorded copy's node outweighs a copy that was
+ * old then. */
+static bool may_be_newer(const struct api_cache *cache, const Model__VolumeCopy *copy, const Model__VolumeCopy *current) {
+  bool home_answers = current && !node_is_gone(cache, current->node);
+  return home_answers || copy->role == ROLE(NEW) || is_found_during_hold(cache, copy);
+}
+
+/* Only a container shows which of several copies is the active one. */
+static struct volume_outcome choose_copy(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const Model__VolumeCopy *current = volume_current(record), *used = NULL, *rival = NULL;
+
+  for (size_t i = 0; i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    const Model__FoundCopy *found = copy->content_only || is_snapshot(copy) ? NULL : living(cache, copy);
+    if (!found)
+      continue;
+
+    if (found->in_use && (!used || copy == current))
+      used = copy;
+    if (copy != current && may_be_newer(cache, copy, current))
+      rival = copy;
+  }
+
+  const Model__VolumeCopy *best = used ? used : current;
+  if (!best || !living(cache, best))
+    return (struct volume_outcome){.node = rival ? rival->node : NULL, .undecided = rival != NULL};
+
+  /* A node that was powered off restarts its containers on a copy that has been replaced. Other roles have never been active. */
+  bool was_active = best->role == ROLE(CURRENT) || best->role == ROLE(OLD);
+  const Model__Backup *newer = was_active ? backup_from_other_node(cache, record, best) : NULL;
+  if (newer || (rival && !used))
+    return (struct volume_outcome){.node = best->node, .undecided = true, .newer_backup = newer};
+  return (struct volume_outcome){.node = best->node, .copy = best};
+}
+
+struct volume_outcome volume_hold_outcome(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const char *home = volume_home(record);
+  if (!volume_exists(record))
+    return (struct volume_outcome){0};
+
+  struct volume_outcome outcome = choose_copy(cache, record);
+  if (record->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED)
+    outcome.node = "";
+  else if (record->storage != MODEL__VOLUME_STORAGE__STORAGE_DOCKER || node_has_earlier_release(cache, home))
+    outcome.node = node_is_gone(cache, home) ? NULL : home;
+  return outcome;
+}
+
+/* ---- the end of the hold ---- */
+
+static Model__CopyDoubt doubt_about(const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
+  if (copy->role == ROLE(CURRENT))
+    return outcome->newer_backup ? DOUBT(SUPERSEDED) : DOUBT(UNDATED);
+  if (copy->role != ROLE(OLD))
+    return DOUBT(INCOMPLETE);
+  return outcome->undecided && copy->doubt == DOUBT(NONE) ? DOUBT(REACTIVATED) : copy->doubt;
+}
+
+/* Makes the copy an old one that never expires: it may have come into use after the state was saved, on a node that does not answer now. It keeps
+ * the date of its data, by which `status` ranks the recovery options. */
+static void retire(const struct volume_edit *edit, Model__VolumeRecord *record, Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
+  const Model__VolumeCopy before = *copy;
+  volume_set_role(edit, record, copy->number, ROLE(OLD), false);
+  PB_SET(copy, doubt, doubt_about(&before, outcome));
+
+  if (before.role == ROLE(OLD))
+    copy->since_ms = before.since_ms;
+  else if (before.role != ROLE(CURRENT))
+    copy->since_ms = before.moment_ms ? before.moment_ms : before.since_ms;
+
+  /* These two may have exchanged their roles any number of times. */
+  if (before.role == ROLE(STANDBY) || before.role == ROLE(SPARE))
+    api_set_text(&copy->origin, "replicated, possibly incomplete");
+}
+
+static bool has_pending_work(const Model__VolumeRecord *record) {
+  for (size_t i = 0; i < record->n_copies; i++)
+    if (record->copies[i]->role == ROLE(DISCARDED) || record->copies[i]->expires_ms)
+      return true;
+  return record->operation || record->standby;
+}
+
+static void drop_work(Model__VolumeRecord *record) {
+  if (volume_replacement(record))
+    PB_SET(record, state, record->operation->state_before);
+
+  pb_free(record->operation);
+  record->operation = NULL;
+  pb_free(record->standby);
+  record->standby = NULL;
+}
+
+static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *cached) {
+  const Model__VolumeCopy *current = volume_current(cached);
+  const struct volume_outcome outcome = choose_copy(edit->cache, cached);
+  bool replaces_current = outcome.undecided || (outcome.copy && outcome.copy != current);
+  if (!replaces_current && !has_pending_work(cached))
+    return;
+
+  Model__VolumeRecord *record = volume_edit_record(edit, cached);
+  drop_work(record);
+
+  bool has_candidates = false;
+  for (size_t i = 0; i < record->n_copies; i++) {
+    Model__VolumeCopy *copy = record->copies[i];
+    if (is_snapshot(copy))
+      continue;
+
+    has_candidates = true;
+    if (replaces_current || copy->role != ROLE(CURRENT))
+      retire(edit, record, copy, &outcome);
+  }
+
+  if (outcome.undecided) {
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, outcome.newer_backup ? REASON_SUPERSEDED : REASON_UNDECIDED);
+  } else if (replaces_current) {
+    volume_set_role(edit, record, outcome.copy->number, ROLE(CURRENT), false);
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
+    volume_edit_event(edit, record, "warn", "volume.kept", "keeps copy %u on %s active, because it is in use", outcome.copy->number, outcome.node);
+  } else if (!volume_exists(record) && has_candidates) {
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, VOLUME_REASON_UNCONFIRMED);
+  }
+}
+
+void volumes_release_cluster(struct volume_edit *edit) {
+  struct api_records all = api_records_with_sandboxes(edit->cache, API_VOLUMES);
+  for (const Model__VolumeRecord *record; (record = api_next(&all));)
+    release_volume(edit, record);
+
+  put_hold(edit->cache, 0, 0, edit->txn);
+}

@@ -1,0 +1,23 @@
+/* The hold of a cluster whose state was restored: its records may be older than what the nodes have. Decides which copy of each volume stays
+ * active. Threads: pure functions. */
+#ifndef ORCA_APISERVER_BACKUP_RECOVERY_HOLD_H
+#define ORCA_APISERVER_BACKUP_RECOVERY_HOLD_H
+
+#include "orca-apiserver/state/volumes/volume_edit.h"
+
+/* See cluster_is_held(). */
+void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct storec_txn *txn);
+
+/* What the end of the hold makes of a volume. Pointers are borrowed from the cache. */
+struct volume_outcome {
+  const char *node;                  /* that has a copy to keep; NULL: no node that answers has one */
+  const Model__VolumeCopy *copy;     /* that is active afterwards; NULL: none, or storage that nodes do not list */
+  bool undecided;                    /* the user must choose the data, so no copy is active and nothing is restored */
+  const Model__Backup *newer_backup; /* the cause of `undecided`: another node created it after the state was saved */
+};
+struct volume_outcome volume_hold_outcome(const struct api_cache *cache, const Model__VolumeRecord *record);
+
+/* Ends the hold. Operations of the restored state are dropped, and each volume gets its outcome. */
+void volumes_release_cluster(struct volume_edit *edit);
+
+#endif
