@@ -20,9 +20,20 @@ int reboot_check_node(const struct api_cache *cache, const char *name, struct er
   return 0;
 }
 
+/* Returns whether orca itself is restarting the node or its daemons. */
+static bool is_restarting(const struct api_cache *cache, const char *name) {
+  const Model__Node *node = api_cache_node(cache, name, NULL);
+  if (!node || !node->reboot)
+    return false;
+
+  return node->reboot->state == MODEL__REBOOT_STATE__REBOOT_REBOOTING || node->reboot->state == MODEL__REBOOT_STATE__REBOOT_INSTALLING;
+}
+
 int reboot_check_quorum(const struct api_cache *cache, const char *name, struct err *err) {
   const struct store_voter *needed = voter_needed_without(&cache->voters, name);
-  if (!needed || !needed->lost)
+  if (!needed || !voter_is_down(cache, needed->name))
+    return 0;
+  if (is_restarting(cache, needed->name) && !voter_is_lost(&cache->voters, needed->name))
     return 0;
 
   return err_set(err, ERR_CONFLICT,

@@ -10,7 +10,8 @@
 bool reboot_under_way(Model__RebootState state);
 /* Fails unless the node exists and has a server of its own. */
 int reboot_check_node(const struct api_cache *cache, const char *name, struct err *err);
-/* Fails if stopping the node would lose quorum because a voter is lost. During a shorter disconnection, the request is accepted and waits. */
+/* Fails if stopping the node would lose quorum because a voter is down. During a short disconnection, or while orca restarts that
+ * voter's node, the request is accepted and waits. */
 int reboot_check_quorum(const struct api_cache *cache, const char *name, struct err *err);
 /* Adds the request to the transaction, which also drains the node. The node must exist. by: a token's name, or "[maintenance]". */
 void reboot_request(const struct record_writer *writer, const char *name, const char *by, Model__NodeWork work, struct storec_txn *txn);

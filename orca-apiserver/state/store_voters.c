@@ -13,13 +13,16 @@ static const struct store_voter *find_voter(const struct store_voters *voters, c
   return NULL;
 }
 
+static bool node_is_down(const struct api_cache *cache, const char *name) {
+  return api_cache_node(cache, name, NULL) && !api_node_is_ready(cache, name);
+}
+
 static struct store_voter observe_voter(const struct api_cache *cache, const Store__Member *member, int64_t now_ms) {
   struct store_voter voter = {.connected = PB_GET(member, connected, false), .since_ms = now_ms};
   snprintf(voter.name, sizeof voter.name, "%s", PB_STR(member->name));
 
   const struct store_voter *old = find_voter(&cache->voters, voter.name);
-  bool node_is_down = api_cache_node(cache, voter.name, NULL) && !api_node_is_ready(cache, voter.name);
-  if (voter.connected || node_is_down || !old || old->connected)
+  if (voter.connected || node_is_down(cache, voter.name) || !old || old->connected)
     return voter;
 
   voter.since_ms = old->since_ms;
@@ -46,6 +49,14 @@ void voters_poll_failed(struct store_voters *voters) {
 bool voter_is_lost(const struct store_voters *voters, const char *name) {
   const struct store_voter *voter = find_voter(voters, name);
   return voter && voter->lost;
+}
+
+bool voter_is_down(const struct api_cache *cache, const char *name) {
+  const struct store_voter *voter = find_voter(&cache->voters, name);
+  if (!voter || voter->connected)
+    return false;
+
+  return voter->lost || node_is_down(cache, name);
 }
 
 const struct store_voter *voter_needed_without(const struct store_voters *voters, const char *node) {

@@ -37,6 +37,8 @@ void voters_observe(struct api_cache *cache, const Store__Members *members, int6
 void voters_poll_failed(struct store_voters *voters);
 
 bool voter_is_lost(const struct store_voters *voters, const char *name);
+/* Returns whether the voter is lost, or is disconnected while its node is not ready. */
+bool voter_is_down(const struct api_cache *cache, const char *name);
 /* Returns a disconnected voter, preferably a lost one, without which the store loses quorum if `node` stops. NULL: there is none. */
 const struct store_voter *voter_needed_without(const struct store_voters *voters, const char *node);
 

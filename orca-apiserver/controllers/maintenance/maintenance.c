@@ -60,15 +60,12 @@ static size_t members_on(const struct api_cache *cache, const char *node, char w
   return count;
 }
 
-/* There is no grace period, because waiting is harmless. wait is set only if a voter is known to be disconnected. */
-static bool holds_quorum(const struct api_cache *cache, const char *node, char wait[WAIT_TEXT]) {
+/* There is no grace period, because waiting is harmless. */
+static bool holds_quorum(const struct api_cache *cache, const char *node) {
   if (cache->voters.awaited)
     return api_record(cache, API_MASTERS, node, NULL) != NULL;
 
-  const struct store_voter *needed = voter_needed_without(&cache->voters, node);
-  if (needed)
-    snprintf(wait, WAIT_TEXT, "waiting for the store on %s to reconnect, to preserve quorum", needed->name);
-  return needed != NULL;
+  return voter_needed_without(&cache->voters, node) != NULL;
 }
 
 /* Whether the node does its work with the new version of orca: its agent and its proxy are connected, and on a master the apiserver has a store. */
@@ -136,12 +133,7 @@ static void read_facts(const struct controller_context *ctx, const Model__Node *
                                .packages = said && PB_GET(said, order, 0) == (uint64_t)node->reboot->requested_ms ? said : NULL,
                                .must_reboot = node->reboot->work == MODEL__NODE_WORK__WORK_PACKAGES &&
                                               (reboots_always(cache) || (status && PB_GET(status, needs_reboot, false)))};
-  ret->holds_quorum = holds_quorum(cache, node->name, wait);
-
-  /* Members delay only a drain, and every update disconnects voters briefly. */
-  const struct store_voter *needed = voter_needed_without(&cache->voters, node->name);
-  if (ret->state != MODEL__REBOOT_STATE__REBOOT_DRAINING && !(needed && needed->lost))
-    *wait = 0;
+  ret->holds_quorum = holds_quorum(cache, node->name);
 
   if (ret->state == MODEL__REBOOT_STATE__REBOOT_WAITING)
     ret->turn = has_turn(ctx, node, &ret->stopped_by);
@@ -240,7 +232,7 @@ static void begin_next(const struct controller_context *ctx) {
   const char *name = list ? reboot_choose(list, count, window) : NULL;
   char wait[WAIT_TEXT];
   if (name && !(members_on(ctx->cache, name, wait) && *wait) &&
-      !holds_quorum(ctx->cache, name, wait)) { /* else its drain might end long after the window */
+      !holds_quorum(ctx->cache, name)) { /* else its drain might end long after the window */
     struct storec_txn *txn = storec_txn_new();
     reboot_request(ctx->writer, name, "[maintenance]", packages ? MODEL__NODE_WORK__WORK_PACKAGES : MODEL__NODE_WORK__WORK_NONE, txn);
     writer_service_event(ctx->writer, txn, NULL, "node.rebooting", "", "", "draining node %s for %s scheduled by [maintenance]", name,
@@ -260,13 +252,17 @@ static void order_next(const struct controller_context *ctx, const Model__Node *
     order_packages(ctx, node, true);
 }
 
-/* Returns whether the node's next step depends on other members or voters. */
-static bool can_be_delayed(const struct reboot_facts *facts) {
-  if (facts->state == MODEL__REBOOT_STATE__REBOOT_WAITING)
-    return facts->turn;
-  if (facts->state == MODEL__REBOOT_STATE__REBOOT_INSTALLING)
-    return facts->must_reboot;
-  return facts->state == MODEL__REBOOT_STATE__REBOOT_DRAINING;
+/* Decides which reason for a delay is reported. wait: on entry, what a member on the node waits for; on return, the reason or "". */
+static void describe_wait(const struct api_cache *cache, const char *node, const struct reboot_facts *facts, char wait[WAIT_TEXT]) {
+  bool draining = facts->state == MODEL__REBOOT_STATE__REBOOT_DRAINING;
+  bool restarts_next = facts->turn || (facts->state == MODEL__REBOOT_STATE__REBOOT_INSTALLING && facts->must_reboot);
+  const struct store_voter *needed = voter_needed_without(&cache->voters, node);
+
+  /* Every update disconnects voters briefly, and members delay only a drain. */
+  if (needed && (draining || (restarts_next && voter_is_down(cache, needed->name))))
+    snprintf(wait, WAIT_TEXT, "waiting for the store on %s to reconnect, to preserve quorum", needed->name);
+  else if (!draining)
+    *wait = 0;
 }
 
 static void advance(struct maintenance *m) {
@@ -280,9 +276,9 @@ static void advance(struct maintenance *m) {
     read_facts(ctx, node, &facts, wait);
     Model__RebootState next = reboot_next(&facts, controller_now_ms(ctx), why);
     if (next == facts.state) {
-      const char *reason = can_be_delayed(&facts) ? wait : "";
-      if (strcmp(reason, PB_STR(node->reboot->waits_for)) != 0)
-        store_wait(ctx, node, all.mod, reason);
+      describe_wait(ctx->cache, node->name, &facts, wait);
+      if (strcmp(wait, PB_STR(node->reboot->waits_for)) != 0)
+        store_wait(ctx, node, all.mod, wait);
       order_next(ctx, node, &facts);
       continue;
     }

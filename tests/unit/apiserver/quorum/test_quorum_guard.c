@@ -56,6 +56,44 @@ static void requests_are_refused_while_a_voter_is_lost(void **state) {
   post(w, "/api/v1/cluster/nodes/m2/reboot", NULL, 202); /* its vote is missing already */
 }
 
+static void a_reboot_is_refused_while_another_master_is_down(void **state) {
+  struct world *w = *state;
+  put_master_state(w, "m2", MODEL__NODE_STATE__NODE_UNREACHABLE);
+  observe_past_grace(w, "VvV");
+  post(w, REBOOT_M1, NULL, 409);
+  assert_null(after_round(w));
+  assert_false(api_cache_node(&w->api.cache, "m1", NULL)->drain);
+
+  observe(w, "VVV", VOTER_GRACE_MS); /* only its agent is down */
+  post(w, REBOOT_M1, NULL, 202);
+}
+
+/* m2 reboots at orca's request, and is offline. */
+static void reboot_m2(struct world *w) {
+  post(w, "/api/v1/cluster/nodes/m2/reboot", NULL, 202);
+  run_for(w, ROUND_MS);
+  put_master_state(w, "m2", MODEL__NODE_STATE__NODE_UNREACHABLE);
+  observe_past_grace(w, "VvV");
+}
+
+static void a_reboot_waits_for_a_rebooting_master(void **state) {
+  struct world *w = *state;
+  reboot_m2(w);
+  post(w, REBOOT_M1, NULL, 202);
+  assert_non_null(strstr(PB_STR(after_round(w)->waits_for), "the store on m2"));
+
+  put_master_state(w, "m2", MODEL__NODE_STATE__NODE_READY);
+  observe(w, "VVV", VOTER_GRACE_MS);
+  assert_int_equal(after_round(w)->state, STATE(REBOOTING));
+}
+
+static void a_reboot_is_refused_after_another_master_failed_to_return(void **state) {
+  struct world *w = *state;
+  reboot_m2(w);
+  run_for(w, 16 * 60 * 1000);
+  post(w, REBOOT_M1, NULL, 409);
+}
+
 static void a_reboot_waits_for_a_disconnected_voter(void **state) {
   struct world *w = *state;
   observe(w, "VVv", 0);
@@ -166,13 +204,11 @@ static void whatif_does_not_count_lost_voters(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      TEST(requests_are_refused_while_a_voter_is_lost),
-      TEST(a_reboot_waits_for_a_disconnected_voter),
-      TEST(a_reboot_waits_for_the_first_member_list),
-      TEST(undraining_cancels_a_waiting_reboot),
-      TEST(an_update_waits_until_the_list_is_stale),
-      TEST(a_window_does_not_drain_a_needed_master),
-      cmocka_unit_test(the_reboot_after_a_package_update_waits),
+      TEST(requests_are_refused_while_a_voter_is_lost), TEST(a_reboot_is_refused_while_another_master_is_down),
+      TEST(a_reboot_waits_for_a_rebooting_master),      TEST(a_reboot_is_refused_after_another_master_failed_to_return),
+      TEST(a_reboot_waits_for_a_disconnected_voter),    TEST(a_reboot_waits_for_the_first_member_list),
+      TEST(undraining_cancels_a_waiting_reboot),        TEST(an_update_waits_until_the_list_is_stale),
+      TEST(a_window_does_not_drain_a_needed_master),    cmocka_unit_test(the_reboot_after_a_package_update_waits),
       TEST(whatif_does_not_count_lost_voters),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
