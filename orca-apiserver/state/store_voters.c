@@ -46,6 +46,10 @@ void voters_poll_failed(struct store_voters *voters) {
   *voters = (struct store_voters){.failures = VOTERS_FAILURES_MAX};
 }
 
+bool voter_is_listed(const struct store_voters *voters, const char *name) {
+  return find_voter(voters, name) != NULL;
+}
+
 bool voter_is_lost(const struct store_voters *voters, const char *name) {
   const struct store_voter *voter = find_voter(voters, name);
   return voter && voter->lost;

@@ -36,6 +36,7 @@ void voters_observe(struct api_cache *cache, const Store__Members *members, int6
 /* Counts a failed poll. After VOTERS_FAILURES_MAX, the list is discarded, so that stale information cannot block maintenance. */
 void voters_poll_failed(struct store_voters *voters);
 
+bool voter_is_listed(const struct store_voters *voters, const char *name);
 bool voter_is_lost(const struct store_voters *voters, const char *name);
 /* Returns whether the voter is lost, or is disconnected while its node is not ready. */
 bool voter_is_down(const struct api_cache *cache, const char *name);

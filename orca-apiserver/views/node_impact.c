@@ -38,6 +38,14 @@ struct presence {
   bool has_role;          /* one on the node has the role with the service's name */
 };
 
+/* Without a list of voters, every master and witness is assumed to vote. */
+static bool can_vote(const struct api_cache *cache, const char *name) {
+  if (!cache->voters.count)
+    return true;
+
+  return voter_is_listed(&cache->voters, name) && !voter_is_down(cache, name);
+}
+
 static bool keeps_quorum(const struct api_cache *cache, const char *node) {
   struct api_records masters = api_records(cache, API_MASTERS);
   struct api_records witnesses = api_records(cache, API_WITNESSES);
@@ -47,12 +55,13 @@ static bool keeps_quorum(const struct api_cache *cache, const char *node) {
 
   for (const Model__Master *master; (master = api_next(&masters));) {
     const char *name = PB_STR(master->name);
-    masters_left += strcmp(name, node) != 0 && !node_is_gone(cache, name) && !voter_is_lost(&cache->voters, name);
+    masters_left += strcmp(name, node) != 0 && !node_is_gone(cache, name) && can_vote(cache, name);
   }
   for (const Model__Witness *witness; (witness = api_next(&witnesses));)
-    witnesses_left += !voter_is_lost(&cache->voters, PB_STR(witness->name));
+    witnesses_left += can_vote(cache, PB_STR(witness->name));
 
-  return masters_left && 2 * (masters_left + witnesses_left) > masters.count + witnesses.count;
+  size_t voters = cache->voters.count ? cache->voters.count : masters.count + witnesses.count;
+  return masters_left && 2 * (masters_left + witnesses_left) > voters;
 }
 
 static struct presence presence_of(const struct question *q, const Model__Service *service) {

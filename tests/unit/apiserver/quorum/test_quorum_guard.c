@@ -200,16 +200,56 @@ static void whatif_does_not_count_lost_voters(void **state) {
   assert_false(loses_quorum(w, "m2"));
 }
 
+static void whatif_does_not_count_learners(void **state) {
+  struct world *w = *state;
+  observe(w, "VLL", 0);
+  assert_true(loses_quorum(w, "m1"));
+  assert_false(loses_quorum(w, "m2"));
+
+  api_cache_del(&w->api.cache, KEY_WITNESSES "w1");
+  observe(w, "VL", 0);
+  assert_true(loses_quorum(w, "m1"));
+  assert_false(loses_quorum(w, "m2"));
+
+  observe(w, "VV", 0);
+  assert_true(loses_quorum(w, "m2"));
+
+  observe(w, "", 0); /* the voters are unknown */
+  assert_true(loses_quorum(w, "m2"));
+}
+
+static void whatif_does_not_count_a_stopped_store_on_a_responding_machine(void **state) {
+  struct world *w = *state;
+  Model__NodeStatus status = MODEL__NODE_STATUS__INIT;
+  status.name = TEXT("m2");
+  PB_SET(&status, state, MODEL__NODE_STATE__NODE_UNREACHABLE);
+  PB_SET(&status, machine_answers, true);
+  put(w, KEY_NODE_STATUS "m2", &status.base);
+
+  observe(w, "VVV", 0);
+  assert_false(loses_quorum(w, "m1"));
+
+  observe_past_grace(w, "VvV");
+  assert_true(loses_quorum(w, "m1"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      TEST(requests_are_refused_while_a_voter_is_lost), TEST(a_reboot_is_refused_while_another_master_is_down),
-      TEST(a_reboot_waits_for_a_rebooting_master),      TEST(a_reboot_is_refused_after_another_master_failed_to_return),
-      TEST(a_reboot_waits_for_a_disconnected_voter),    TEST(a_reboot_waits_for_the_first_member_list),
-      TEST(undraining_cancels_a_waiting_reboot),        TEST(an_update_waits_until_the_list_is_stale),
-      TEST(a_window_does_not_drain_a_needed_master),    cmocka_unit_test(the_reboot_after_a_package_update_waits),
+      TEST(requests_are_refused_while_a_voter_is_lost),
+      TEST(a_reboot_is_refused_while_another_master_is_down),
+      TEST(a_reboot_waits_for_a_rebooting_master),
+      TEST(a_reboot_is_refused_after_another_master_failed_to_return),
+      TEST(a_reboot_waits_for_a_disconnected_voter),
+      TEST(a_reboot_waits_for_the_first_member_list),
+      TEST(undraining_cancels_a_waiting_reboot),
+      TEST(an_update_waits_until_the_list_is_stale),
+      TEST(a_window_does_not_drain_a_needed_master),
+      cmocka_unit_test(the_reboot_after_a_package_update_waits),
       TEST(whatif_does_not_count_lost_voters),
+      TEST(whatif_does_not_count_learners),
+      TEST(whatif_does_not_count_a_stopped_store_on_a_responding_machine),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
