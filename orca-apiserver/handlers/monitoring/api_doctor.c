@@ -92,6 +92,11 @@ static void check_voters(const struct api_cache *cache, struct doctor_report *r)
   struct voter_problem problems[VOTERS_MAX];
   for (size_t i = 0, count = voter_problems(cache, problems); i < count; i++)
     doctor_add(r, DOCTOR_WRONG, "store", problems[i].remedy, "%s", problems[i].text);
+
+  if (cache->voters.count == 2)
+    doctor_add(r, DOCTOR_WARNING, "quorum", "add a master or a witness: see docs/cluster/masters.md",
+               "quorum requires both %s and %s: changes are rejected while either is down or rebooting", cache->voters.list[0].name,
+               cache->voters.list[1].name);
 }
 
 /* ---- the answer ---- */

@@ -1,5 +1,6 @@
 /* orcactl master list | promote | rm. */
 #include <stdio.h>
+#include <string.h>
 
 #include "common/http/http.h"
 #include "common/json.h"
@@ -50,9 +51,34 @@ static void switch_to_responding_master(const struct ctl *ctl) {
     view_say(stderr, "Context %s now uses %s", ctl->context.name, ctl->context.url);
 }
 
+static bool is_voter(const json_t *master) {
+  const char *store = json_text(master, "store");
+  return strcmp(store, "leader") == 0 || strcmp(store, "voter") == 0;
+}
+
+/* A removal does not demote the remaining voters. If a third member remains, the store promotes it. */
+static void warn_about_two_voters(struct ctl *ctl) {
+  struct err err;
+  json_t *reply;
+  if (api_call(ctl, "GET", "/api/v1/cluster/masters", NULL, &reply, &err) < 0)
+    return;
+
+  const json_t *masters = json_object_get(reply, "masters");
+  const json_t *first = json_array_get(masters, 0), *second = json_array_get(masters, 1);
+  if (json_array_size(masters) == 2 && is_voter(first) && is_voter(second))
+    view_say(stderr,
+             "Warning: quorum now requires both %s and %s. Changes are rejected while either is down or rebooting. Add a master or a witness.",
+             json_text(first, "name"), json_text(second, "name"));
+  json_decref(reply);
+}
+
 int cmd_master_rm(struct ctl *ctl) {
   int code = change(ctl, "DELETE", ctl_flag(ctl, "force") ? "?force=true" : "", "removed", "removed; keys revoked");
-  if (code == CTL_OK && *ctl->tried_masters)
+  if (code != CTL_OK)
+    return code;
+
+  if (*ctl->tried_masters)
     switch_to_responding_master(ctl);
-  return code;
+  warn_about_two_voters(ctl);
+  return CTL_OK;
 }

@@ -1,0 +1,28 @@
+"""What `master rm` and `doctor` report when quorum is at risk or lost."""
+import pytest
+from masters import three_masters
+from orca import Cluster, wait_for
+
+pytestmark = pytest.mark.raft
+
+
+def doctor(master):
+    return master.api("GET", "/api/v1/doctor", timeout=20).json()
+
+
+def quorum_findings(master):
+    return [(f["level"], f["text"]) for f in doctor(master)["findings"] if f["check"] == "quorum"]
+
+
+def test_two_remaining_voters_are_reported():
+    with Cluster() as cluster:
+        first = three_masters(cluster)[0]
+        wait_for(lambda: not quorum_findings(first), 10, message="no warning with three voters")
+
+        assert "quorum now requires both m2 and n1" in cluster.ctl("master", "rm", "m3").stderr
+        wait_for(lambda: quorum_findings(first), 10, message="doctor reports two voters")
+        (level, text), = quorum_findings(first)
+        assert level == "warning" and "requires both" in text
+
+        assert "quorum" not in cluster.ctl("master", "rm", "m2").stderr
+        wait_for(lambda: not quorum_findings(first), 10, message="no warning with one master")
