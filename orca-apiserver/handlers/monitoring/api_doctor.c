@@ -88,6 +88,17 @@ static void check_daemons(struct api *api, struct doctor_report *r) {
     check_proxy(api, table, PB_STR(node->name), r);
 }
 
+static bool has_lost_quorum(const struct api *api) {
+  return api->store && api->store_connected && storec_has_no_leader(api->store);
+}
+
+static void check_quorum(const struct api *api, struct doctor_report *r) {
+  if (has_lost_quorum(api))
+    doctor_add(r, DOCTOR_WRONG, "quorum",
+               "start the missing masters or witness; if they are permanently lost, see \"Quorum is lost\" in docs/cluster/recovery.md",
+               "the masters have lost quorum: changes are rejected until a majority is reachable");
+}
+
 static void check_voters(const struct api_cache *cache, struct doctor_report *r) {
   struct voter_problem problems[VOTERS_MAX];
   for (size_t i = 0, count = voter_problems(cache, problems); i < count; i++)
@@ -132,7 +143,10 @@ static void node_json(struct examined *n, unsigned counts[3], struct api_json *j
   api_json_object(json, NULL);
   api_json_str(json, "node", n->name);
   api_json_array(json, "findings");
-  if (!n->found)
+  if (!n->found && has_lost_quorum(n->all->request->api))
+    doctor_add(&skew, DOCTOR_WRONG, "agent", "restore quorum first: without it, healthy agents are disconnected too",
+               "no report from the agent on %s: the masters have lost quorum", n->name);
+  else if (!n->found)
     doctor_add(&skew, DOCTOR_WRONG, "agent", "run `systemctl status orca-agent` on that node, and check the network",
                "no report from the agent on %s: %s", n->name, n->error);
   else if (n->found->has_now_ms)
@@ -172,6 +186,7 @@ static void finish(struct examination *e) {
   unsigned counts[3] = {0};
   struct api_request *r = e->request;
   check_clock(e);
+  check_quorum(r->api, &e->own);
   check_daemons(r->api, &e->own);
   check_voters(&r->api->cache, &e->own);
   struct api_json json = api_reply_json(r, 200);

@@ -26,3 +26,18 @@ def test_two_remaining_voters_are_reported():
 
         assert "quorum" not in cluster.ctl("master", "rm", "m2").stderr
         wait_for(lambda: not quorum_findings(first), 10, message="no warning with one master")
+
+
+def test_doctor_reports_lost_quorum():
+    with Cluster() as cluster:
+        first, *others = three_masters(cluster)
+        for master in others:
+            master.kill()
+
+        wait_for(lambda: "lost quorum" in first.api("GET", "/api/v1/status").json()["summary"], 30, message="status reports the loss")
+        report = cluster.ctl("doctor", check=False)
+        assert report.returncode == 1 and "the masters have lost quorum: changes are rejected" in report.stdout, report.stdout
+        assert '"Quorum is lost"' in report.stdout and "systemctl status orca-agent" not in report.stdout, report.stdout
+
+        others[0].start()
+        wait_for(lambda: not quorum_findings(first), 30, message="quorum is restored")
