@@ -35,6 +35,7 @@ struct question {
 
 struct presence {
   size_t here, elsewhere; /* instances on the node; ready ones on others */
+  size_t wanted;          /* instances that should run, on any node */
   bool has_role;          /* one on the node has the role with the service's name */
 };
 
@@ -72,6 +73,7 @@ static struct presence presence_of(const struct question *q, const Model__Servic
     bool here = strcmp(PB_STR(instance->node), q->node) == 0;
     if (instance->job || instance->completed || instance->desired != MODEL__DESIRED__DESIRED_RUN)
       continue;
+    p.wanted++;
     p.here += here;
     p.elsewhere += !here && status && status->ready && !node_is_gone(q->cache, instance->node);
     p.has_role |= here && status && names_contain(status->roles, status->n_roles, service->name);
@@ -223,6 +225,8 @@ static struct impact impact_on(const struct question *q, const Model__Service *s
     i.away = "no: other replicas are available";
   else if (p.here && !has_data)
     i.away = stateless_downtime(q, service, spec);
+  else if (p.wanted && !p.here && !p.elsewhere && !has_data)
+    i.away = "already unavailable";
   if (p.here && !p.elsewhere && !pinned && q->cache->tables[API_NODES].count > 1)
     note_only_image_copy(q, service, has_data, &i);
   return i;
@@ -296,7 +300,7 @@ void node_impact_json(const struct api_cache *cache, const char *node, const Nod
   AUTO_BUF struct buf note = BUF_INIT(NOTE_MAX);
   if (!q.quorum)
     buf_add_str(&note, " Without this node, the masters lose quorum. Instances on other nodes keep running, but nothing is replaced, failed over "
-                       "or restored until the node returns or the cluster is recovered.");
+                       "or restored until the node returns or the cluster is recovered. The planned steps are not carried out without quorum.");
   note_floating_ips(&q, &note);
   note_jobs(&q, sees, arg, &note);
   api_json_str(json, "impact_note", buf_str(&note) + (note.len > 0));

@@ -175,16 +175,20 @@ static bool sees_all(void *arg, const char *project) {
   return *project;
 }
 
-static bool loses_quorum(const struct world *w, const char *node) {
+static bool impact_contains(const struct world *w, const char *node, const char *text) {
   struct buf out = BUF_INIT(65536);
   struct api_json json = {.out = &out};
   api_json_object(&json, NULL);
   node_impact_json(&w->api.cache, node, NULL, T0, sees_all, NULL, &json);
   api_json_object_end(&json);
 
-  bool loses = strstr(buf_str(&out), "lose quorum");
+  bool found = strstr(buf_str(&out), text);
   buf_free(&out);
-  return loses;
+  return found;
+}
+
+static bool loses_quorum(const struct world *w, const char *node) {
+  return impact_contains(w, node, "lose quorum");
 }
 
 static void whatif_does_not_count_lost_voters(void **state) {
@@ -233,6 +237,26 @@ static void whatif_does_not_count_a_stopped_store_on_a_responding_machine(void *
   assert_true(loses_quorum(w, "m1"));
 }
 
+static void whatif_notes_that_its_steps_require_quorum(void **state) {
+  struct world *w = *state;
+  observe(w, "VLL", 0);
+  assert_true(impact_contains(w, "m1", "steps are not carried out"));
+  assert_false(impact_contains(w, "m2", "steps are not carried out"));
+}
+
+static void whatif_reports_a_service_that_is_already_down(void **state) {
+  struct world *w = *state;
+  put_revision(w, "shop", "web", 1, "web:1", NULL);
+  put_service(w, "shop", "web", 1, 1);
+  assert_true(impact_contains(w, "m1", "\"no\"")); /* no instance should run */
+
+  put_instance(w, "shop", "web", 1, 1, "m2", MODEL__DESIRED__DESIRED_RUN);
+  assert_true(impact_contains(w, "m1", "already unavailable"));
+
+  put_status(w, "shop", "web", 1, "m2", MODEL__PHASE__PHASE_RUNNING, true);
+  assert_true(impact_contains(w, "m1", "\"no\""));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
 
 int main(void) {
@@ -250,6 +274,8 @@ int main(void) {
       TEST(whatif_does_not_count_lost_voters),
       TEST(whatif_does_not_count_learners),
       TEST(whatif_does_not_count_a_stopped_store_on_a_responding_machine),
+      TEST(whatif_notes_that_its_steps_require_quorum),
+      TEST(whatif_reports_a_service_that_is_already_down),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
