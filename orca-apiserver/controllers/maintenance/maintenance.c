@@ -263,6 +263,8 @@ static void describe_wait(const struct api_cache *cache, const char *node, const
     snprintf(wait, WAIT_TEXT, "waiting for the store on %s to reconnect, to preserve quorum", needed->name);
   else if (!draining)
     *wait = 0;
+  else if (facts->is_master && !facts->others)
+    snprintf(wait, WAIT_TEXT, "waiting for the other masters to be ready");
 }
 
 static void advance(struct maintenance *m) {

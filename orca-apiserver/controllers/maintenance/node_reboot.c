@@ -13,13 +13,14 @@
 #define INSTALL_MS (INT64_C(3600) * 1000)
 
 static Model__RebootState after_drain(const struct reboot_facts *f, int64_t now_ms, char why[400]) {
-  bool cancelled = f->undrained && (f->members || f->holds_quorum);
+  bool is_blocked = f->members || f->holds_quorum || (f->is_master && !f->others);
+  bool cancelled = f->undrained && is_blocked;
   if (cancelled || (f->members && now_ms - f->since_ms >= MEMBERS_MS)) {
     snprintf(why, 400, "not begun because %s",
              f->undrained ? "the node was undrained" : "a member on the node waited an hour for the other members: see `orcactl status`");
     return MODEL__REBOOT_STATE__REBOOT_FAILED;
   }
-  if (f->members || f->holds_quorum || (f->is_master && !f->others) || (f->movable && now_ms - f->since_ms < DRAIN_MS))
+  if (is_blocked || (f->movable && now_ms - f->since_ms < DRAIN_MS))
     return f->state;
   return f->work == MODEL__NODE_WORK__WORK_PACKAGES ? MODEL__REBOOT_STATE__REBOOT_INSTALLING : MODEL__REBOOT_STATE__REBOOT_REBOOTING;
 }

@@ -68,6 +68,17 @@ static void a_reboot_is_refused_while_another_master_is_down(void **state) {
   post(w, REBOOT_M1, NULL, 202);
 }
 
+static void undrain_cancels_a_reboot_that_waits_for_another_master(void **state) {
+  struct world *w = *state;
+  put_master_state(w, "m2", MODEL__NODE_STATE__NODE_UNREACHABLE);
+  observe(w, "VVV", 0);
+  post(w, REBOOT_M1, NULL, 202);
+  assert_string_equal(PB_STR(after_round(w)->waits_for), "waiting for the other masters to be ready");
+
+  post(w, "/api/v1/cluster/nodes/m1/undrain", NULL, 200);
+  assert_int_equal(after_round(w)->state, STATE(FAILED));
+}
+
 /* m2 reboots at orca's request, and is offline. */
 static void reboot_m2(struct world *w) {
   post(w, "/api/v1/cluster/nodes/m2/reboot", NULL, 202);
@@ -263,6 +274,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(requests_are_refused_while_a_voter_is_lost),
       TEST(a_reboot_is_refused_while_another_master_is_down),
+      TEST(undrain_cancels_a_reboot_that_waits_for_another_master),
       TEST(a_reboot_waits_for_a_rebooting_master),
       TEST(a_reboot_is_refused_after_another_master_failed_to_return),
       TEST(a_reboot_waits_for_a_disconnected_voter),
