@@ -104,10 +104,14 @@ int update_request(struct record_writer *writer, const struct update_options *op
   if (!package_version_valid(options->version))
     return err_set(err, ERR_INVALID, "version: expected a package version, such as 0.2.0-1");
 
-  update_channel(writer->cache, channel);
-  for (const Model__Node *node; (node = api_next(&all));) {
+  /* First, because starting a node that is down also restores its vote. */
+  struct api_records nodes = api_records(writer->cache, API_NODES);
+  for (const Model__Node *node; (node = api_next(&nodes));)
     if (check_node(writer->cache, node, err) < 0)
       return -1;
+
+  update_channel(writer->cache, channel);
+  for (const Model__Node *node; (node = api_next(&all));) {
     if (!version_needs_update(api_cache_node_status(writer->cache, node->name)->packages, options->version, options->may_downgrade))
       continue;
     if (reboot_check_quorum(writer->cache, node->name, err) < 0)
