@@ -318,8 +318,7 @@ static struct recovery_option standby_option(const struct api_cache *cache, cons
 static const char *doubt_text(const Model__VolumeCopy *copy) {
   switch (copy->doubt) {
   case DOUBT(UNDATED):
-  case DOUBT(SUPERSEDED):
-    return " and may be much older";
+    return ", and possibly earlier data too";
   case DOUBT(INCOMPLETE):
     return " and may be incomplete";
   case DOUBT(REACTIVATED):
@@ -330,7 +329,7 @@ static const char *doubt_text(const Model__VolumeCopy *copy) {
 }
 
 static bool is_last_resort(const Model__VolumeCopy *copy) {
-  return copy->doubt == DOUBT(SUPERSEDED) || (copy->doubt == DOUBT(INCOMPLETE) && !copy->moment_ms);
+  return copy->doubt == DOUBT(INCOMPLETE) && !copy->moment_ms;
 }
 
 static struct recovery_option old_copy_option(const Model__VolumeCopy *copy, const char *id) {

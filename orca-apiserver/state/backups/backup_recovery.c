@@ -111,8 +111,8 @@ static void add_recorded(const struct api_cache *cache, struct recovery_plan *pl
     const struct volume_outcome outcome = outcome_of(cache, record);
     const char *survivor = MUTANT(RESTORE_OVER_LIVING) || is_lost_host_path(cache, record) ? NULL : outcome.node;
     v->record = record;
-    v->undecided = outcome.undecided;
-    v->newer_backup = outcome.newer_backup;
+    v->undecided = survivor && outcome.undecided;
+    v->newer_backup = survivor ? outcome.newer_backup : NULL;
     v->node = survivor ? survivor : *v->slot && !record->member ? v->slot : volume_home(record);
     v->action = survivor ? RECOVERY_KEEP : RECOVERY_LOST;
   }

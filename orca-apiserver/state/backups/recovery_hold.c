@@ -68,7 +68,7 @@ void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct 
 
 /* ---- the outcome for a volume ---- */
 
-/* Whether a node that answers has the copy; the name of another node's copy on the same Docker does not count. */
+/* Whether a reachable node has the copy; the name of another node's copy on the same Docker does not count. */
 static const Model__FoundCopy *living(const struct api_cache *cache, const Model__VolumeCopy *copy) {
   const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(copy->node));
   return status && !node_is_gone(cache, copy->node) ? node_found_copy(cache, copy->node, copy->name) : NULL;
@@ -131,7 +131,7 @@ static struct volume_outcome choose_copy(const struct api_cache *cache, const Mo
   if (!best || !living(cache, best))
     return (struct volume_outcome){.node = rival ? rival->node : NULL, .undecided = rival != NULL};
 
-  /* A node that was powered off restarts its containers on a copy that has been replaced. Other roles have never been active. */
+  /* A node that was powered off restarts its containers on a copy that has been replaced. A standby copy in use shows a failover. */
   bool was_active = best->role == ROLE(CURRENT) || best->role == ROLE(OLD);
   const Model__Backup *newer = was_active ? backup_from_other_node(cache, record, best) : NULL;
   if (newer || (rival && !used))
@@ -156,23 +156,37 @@ struct volume_outcome volume_hold_outcome(const struct api_cache *cache, const M
 
 static Model__CopyDoubt doubt_about(const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
   if (copy->role == ROLE(CURRENT))
-    return outcome->newer_backup ? DOUBT(SUPERSEDED) : DOUBT(UNDATED);
+    return DOUBT(UNDATED);
   if (copy->role != ROLE(OLD))
     return DOUBT(INCOMPLETE);
   return outcome->undecided && copy->doubt == DOUBT(NONE) ? DOUBT(REACTIVATED) : copy->doubt;
 }
 
-/* Makes the copy an old one that never expires: it may have come into use after the state was saved, on a node that does not answer now. It keeps
+/* Returns when the data of the recorded copy ends at the latest. It ranks below what has probably replaced it. */
+static int64_t current_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const struct volume_outcome *outcome) {
+  int64_t end_ms = outcome->newer_backup ? outcome->newer_backup->requested_ms - 1 : edit->now_ms;
+
+  for (size_t i = 0; i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    if (copy->role == ROLE(OLD) && !is_snapshot(copy) && is_found_during_hold(edit->cache, copy))
+      end_ms = MIN(end_ms, copy->since_ms - 1);
+  }
+  return end_ms;
+}
+
+/* Makes the copy an old one that never expires: it may have come into use after the state was saved, on a node that is unreachable now. It keeps
  * the date of its data, by which `status` ranks the recovery options. */
 static void retire(const struct volume_edit *edit, Model__VolumeRecord *record, Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
   const Model__VolumeCopy before = *copy;
+  int64_t end_ms = before.since_ms;
+  if (before.role == ROLE(CURRENT))
+    end_ms = current_copy_end_ms(edit, record, outcome);
+  else if (before.role != ROLE(OLD) && before.moment_ms)
+    end_ms = before.moment_ms;
+
   volume_set_role(edit, record, copy->number, ROLE(OLD), false);
   PB_SET(copy, doubt, doubt_about(&before, outcome));
-
-  if (before.role == ROLE(OLD))
-    copy->since_ms = before.since_ms;
-  else if (before.role != ROLE(CURRENT))
-    copy->since_ms = before.moment_ms ? before.moment_ms : before.since_ms;
+  copy->since_ms = end_ms;
 
   /* These two may have exchanged their roles any number of times. */
   if (before.role == ROLE(STANDBY) || before.role == ROLE(SPARE))

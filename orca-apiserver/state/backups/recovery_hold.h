@@ -8,9 +8,9 @@
 /* See cluster_is_held(). */
 void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct storec_txn *txn);
 
-/* What the end of the hold makes of a volume. Pointers are borrowed from the cache. */
+/* A volume's outcome at the end of the hold. Pointers are borrowed from the cache. */
 struct volume_outcome {
-  const char *node;                  /* that has a copy to keep; NULL: no node that answers has one */
+  const char *node;                  /* that has a copy to keep; NULL: no reachable node has one */
   const Model__VolumeCopy *copy;     /* that is active afterwards; NULL: none, or storage that nodes do not list */
   bool undecided;                    /* the user must choose the data, so no copy is active and nothing is restored */
   const Model__Backup *newer_backup; /* the cause of `undecided`: another node created it after the state was saved */

@@ -512,6 +512,28 @@ static void a_copy_in_use_outlives_a_state_from_before_its_move(void **state) {
   assert_false(volume_copy(data(w), 1)->expires_ms);
 }
 
+static void a_revert_prefers_the_idle_copy_that_the_restored_state_lacks(void **state) {
+  struct world *w = *state;
+  struct err err;
+  put_ready(w, NULL);
+  struct volume_edit edit = begin(w);
+  volumes_hold_cluster(&w->api.cache, now, edit.txn);
+  commit(w, &edit);
+
+  report(w, "n1", true, COPIES("-1-2-shop.data"), NULL);
+  report(w, "n2", true, COPIES("shop.data"), NULL);
+  reconcile(w);
+  edit = begin(w);
+  volumes_release_cluster(&edit);
+  commit(w, &edit);
+  assert_int_equal(data(w)->state, STATE(LOST));
+
+  edit = begin(w);
+  assert_int_equal(volume_begin_revert(&edit, data(w), "revert-1", 0, &err), 0);
+  commit(w, &edit);
+  assert_int_equal(data(w)->operation->copy, 2);
+}
+
 static void a_reported_copy_awaits_adoption_only_if_it_can_be_recorded(void **state) {
   struct world *w = *state;
   put_ready(w, NULL);
@@ -727,6 +749,7 @@ int main(void) {
       IN_WORLD(the_loader_of_a_failed_restore_does_not_get_the_active_copy),
       IN_WORLD(the_storage_of_a_driver_is_saved_before_it_is_written),
       IN_WORLD(a_copy_in_use_outlives_a_state_from_before_its_move),
+      IN_WORLD(a_revert_prefers_the_idle_copy_that_the_restored_state_lacks),
       IN_WORLD(a_reported_copy_awaits_adoption_only_if_it_can_be_recorded),
       IN_WORLD(many_volumes_are_adopted_with_a_full_history),
       IN_WORLD(many_copies_of_few_volumes_are_adopted),
