@@ -375,6 +375,8 @@ const char *volumes_evict(const struct sched_state *state, const struct sched_in
     if (volume_stops_users(record))
       return record->operation->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE ? "its volume is moving to another node"
                                                                              : "its volume's data is being replaced";
+    if (volume_is_superseded(record))
+      return "its volume's data may be outdated";
   }
   return volumes_left_node(state, instance) ? "its volume is on another node" : NULL;
 }

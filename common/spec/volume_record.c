@@ -262,6 +262,10 @@ bool volume_stops_users(const Model__VolumeRecord *record) {
   return volume_replacement(record) && record->operation->phase != MODEL__VOLUME_PHASE__VOLUME_PHASE_FILL;
 }
 
+bool volume_is_superseded(const Model__VolumeRecord *record) {
+  return record && record->state == MODEL__VOLUME_STATE__VOLUME_LOST && strcmp(PB_STR(record->reason), VOLUME_REASON_SUPERSEDED) == 0;
+}
+
 bool volume_awaits_loader(const Model__VolumeRecord *record, const char *service) {
   const Model__VolumeOperation *operation = volume_replacement(record);
   return operation && operation->phase == MODEL__VOLUME_PHASE__VOLUME_PHASE_LOAD && strcmp(PB_STR(operation->loader), service) == 0;

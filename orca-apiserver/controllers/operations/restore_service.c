@@ -25,7 +25,18 @@ static bool counts_as_ready(const struct api_cache *cache, const Model__Instance
   return status && status->ready && instance->desired == MODEL__DESIRED__DESIRED_RUN && !api_instance_is_missed(cache, instance);
 }
 
+static bool uses_superseded_volume(const struct api_view *view) {
+  struct api_records volumes = volumes_of_project(view->cache, view->service->project);
+
+  for (const Model__VolumeRecord *volume; view->spec && (volume = api_next(&volumes));)
+    if (volume_is_superseded(volume) && spec_uses_volume(view->spec, volume->name))
+      return true;
+  return false;
+}
+
 static bool is_ready(const struct operation_round *round, const struct api_view *view) {
+  if (uses_superseded_volume(view)) /* its instance runs until the scheduler stops it */
+    return false;
   if (view->ready + view->completed < view->replicas || role_vacant_since(round->cache, view->service))
     return false;
 

@@ -1,5 +1,7 @@
 #include "orca-apiserver/state/backups/recovery_hold.h"
 
+#include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -12,7 +14,6 @@
 #define ROLE(name) MODEL__COPY_ROLE__COPY_##name
 #define DOUBT(name) MODEL__COPY_DOUBT__DOUBT_##name
 #define REASON_UNDECIDED "no copy is in use, and the restored state cannot tell which data is the newest"
-#define REASON_SUPERSEDED "another node has backed it up since the restored state, so its copy may be outdated"
 
 /* ---- the start of the hold ---- */
 
@@ -84,9 +85,10 @@ static bool is_found_during_hold(const struct api_cache *cache, const Model__Vol
   return state && copy->since_ms >= state->held_ms;
 }
 
-/* Returns the volume's newest backup if another node than the copy's created it after the state was saved: the volume was moved or restored there.
- * Replication updates a member's outdated copy. Without node_started_ms, a backup may name the node that found it. */
-static const Model__Backup *backup_from_other_node(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+/* Returns the volume's newest backup if another node than the copy's created it after the state was saved and after since_ms: the volume was moved or
+ * restored there. Replication updates a member's outdated copy. Without node_started_ms, a backup may name the node that found it. */
+static const Model__Backup *backup_from_other_node(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
+                                                   int64_t since_ms) {
   const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
   if (!state || record->member || record->storage != MODEL__VOLUME_STORAGE__STORAGE_DOCKER)
     return NULL;
@@ -100,7 +102,7 @@ static const Model__Backup *backup_from_other_node(const struct api_cache *cache
   if (!newest || !newest->found || !newest->node_started_ms)
     return NULL;
 
-  bool is_later = newest->requested_ms > MAX(copy->since_ms, state->saved_ms);
+  bool is_later = newest->requested_ms > MAX(since_ms, state->saved_ms);
   return is_later && strcmp(PB_STR(newest->node), PB_STR(copy->node)) != 0 ? newest : NULL;
 }
 
@@ -133,7 +135,7 @@ static struct volume_outcome choose_copy(const struct api_cache *cache, const Mo
 
   /* A node that was powered off restarts its containers on a copy that has been replaced. A standby copy in use shows a failover. */
   bool was_active = best->role == ROLE(CURRENT) || best->role == ROLE(OLD);
-  const Model__Backup *newer = was_active ? backup_from_other_node(cache, record, best) : NULL;
+  const Model__Backup *newer = was_active ? backup_from_other_node(cache, record, best, best->since_ms) : NULL;
   if (newer || (rival && !used))
     return (struct volume_outcome){.node = best->node, .undecided = true, .newer_backup = newer};
   return (struct volume_outcome){.node = best->node, .copy = best};
@@ -162,34 +164,61 @@ static Model__CopyDoubt doubt_about(const Model__VolumeCopy *copy, const struct 
   return outcome->undecided && copy->doubt == DOUBT(NONE) ? DOUBT(REACTIVATED) : copy->doubt;
 }
 
-/* Returns when the data of the recorded copy ends at the latest. It ranks below what has probably replaced it. */
+static bool is_untracked(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  return copy->role == ROLE(OLD) && !is_snapshot(copy) && is_found_during_hold(cache, copy);
+}
+
+/* Returns the time in the name that volume_add_copy() gives a copy, or 0 for a volume's first copy. */
+static int64_t created_ms(const Model__VolumeCopy *copy) {
+  const char *name = PB_STR(copy->name);
+  return *name == '-' ? strtoll(name + 1, NULL, 16) : 0;
+}
+
+static int64_t untracked_copy_end_ms(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  const Model__Backup *later = backup_from_other_node(cache, record, copy, created_ms(copy));
+  return later ? later->requested_ms - 1 : copy->since_ms;
+}
+
+/* The recorded copy ranks below what has probably replaced it. */
 static int64_t current_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const struct volume_outcome *outcome) {
   int64_t end_ms = outcome->newer_backup ? outcome->newer_backup->requested_ms - 1 : edit->now_ms;
 
-  for (size_t i = 0; i < record->n_copies; i++) {
-    const Model__VolumeCopy *copy = record->copies[i];
-    if (copy->role == ROLE(OLD) && !is_snapshot(copy) && is_found_during_hold(edit->cache, copy))
-      end_ms = MIN(end_ms, copy->since_ms - 1);
-  }
+  for (size_t i = 0; i < record->n_copies; i++)
+    if (is_untracked(edit->cache, record->copies[i]))
+      end_ms = MIN(end_ms, untracked_copy_end_ms(edit->cache, record, record->copies[i]) - 1);
   return end_ms;
 }
 
-/* Makes the copy an old one that never expires: it may have come into use after the state was saved, on a node that is unreachable now. It keeps
- * the date of its data, by which `status` ranks the recovery options. */
-static void retire(const struct volume_edit *edit, Model__VolumeRecord *record, Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
-  const Model__VolumeCopy before = *copy;
-  int64_t end_ms = before.since_ms;
-  if (before.role == ROLE(CURRENT))
-    end_ms = current_copy_end_ms(edit, record, outcome);
-  else if (before.role != ROLE(OLD) && before.moment_ms)
-    end_ms = before.moment_ms;
+/* Returns the latest time at which the copy's data can end. `status` ranks the recovery options by it. */
+static int64_t data_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
+                           const struct volume_outcome *outcome) {
+  if (is_untracked(edit->cache, copy))
+    return untracked_copy_end_ms(edit->cache, record, copy);
+  if (copy->role == ROLE(CURRENT))
+    return current_copy_end_ms(edit, record, outcome);
+
+  /* Syncs continued after the state was saved. */
+  if (copy->role == ROLE(STANDBY))
+    return current_copy_end_ms(edit, record, outcome) - 1;
+  if (copy->role == ROLE(SPARE))
+    return current_copy_end_ms(edit, record, outcome) - 2;
+
+  return copy->role != ROLE(OLD) && copy->moment_ms ? copy->moment_ms : copy->since_ms;
+}
+
+/* Makes the copy an old one that never expires: it may have come into use after the state was saved, on a node that is unreachable now. */
+static void retire(struct volume_edit *edit, const Model__VolumeRecord *cached, const Model__VolumeCopy *before,
+                   const struct volume_outcome *outcome) {
+  Model__VolumeRecord *record = volume_edit_record(edit, cached);
+  Model__VolumeCopy *copy = PB_BORROW(volume_copy(record, before->number));
+  assert(copy);
 
   volume_set_role(edit, record, copy->number, ROLE(OLD), false);
-  PB_SET(copy, doubt, doubt_about(&before, outcome));
-  copy->since_ms = end_ms;
+  PB_SET(copy, doubt, doubt_about(before, outcome));
+  copy->since_ms = data_end_ms(edit, cached, before, outcome);
 
   /* These two may have exchanged their roles any number of times. */
-  if (before.role == ROLE(STANDBY) || before.role == ROLE(SPARE))
+  if (before->role == ROLE(STANDBY) || before->role == ROLE(SPARE))
     api_set_text(&copy->origin, "replicated, possibly incomplete");
 }
 
@@ -221,18 +250,18 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
   drop_work(record);
 
   bool has_candidates = false;
-  for (size_t i = 0; i < record->n_copies; i++) {
-    Model__VolumeCopy *copy = record->copies[i];
+  for (size_t i = 0; i < cached->n_copies; i++) {
+    const Model__VolumeCopy *copy = cached->copies[i];
     if (is_snapshot(copy))
       continue;
 
     has_candidates = true;
     if (replaces_current || copy->role != ROLE(CURRENT))
-      retire(edit, record, copy, &outcome);
+      retire(edit, cached, copy, &outcome);
   }
 
   if (outcome.undecided) {
-    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, outcome.newer_backup ? REASON_SUPERSEDED : REASON_UNDECIDED);
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, outcome.newer_backup ? VOLUME_REASON_SUPERSEDED : REASON_UNDECIDED);
   } else if (replaces_current) {
     volume_set_role(edit, record, outcome.copy->number, ROLE(CURRENT), false);
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);

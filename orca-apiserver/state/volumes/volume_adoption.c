@@ -8,7 +8,7 @@
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define OLD_COPIES_MAX 64u /* of one volume: reports can't make its record grow without a limit */
-#define UNDECIDED "several nodes have a copy, and none is in use: choose one with `orcactl volume revert`"
+#define UNDECIDED "several nodes have a copy, and none is in use: run `orcactl volume revert`"
 #define FOUND "found on its node"
 
 static Model__VolumeStorage storage_by_specs(const struct api_cache *cache, const char *project, const char *name) {

@@ -130,10 +130,8 @@ static void print_state_age(const json_t *plan) {
 
   const char *newer = json_text(plan, "newer_state_saved");
   if (strlen(newer) > 11)
-    view_say(stdout,
-             "Warning: a cluster backup from %.10s %.8s UTC (%s) is newer than this state. To restore it instead, find its target with "
-             "`orcactl backup list _/cluster`, and see \"The only master lost its state\" in docs/cluster/recovery.md.",
-             newer, newer + 11, WHEN(newer));
+    view_say(stdout, "Warning: a cluster backup from %.10s %.8s UTC (%s) is newer than this state, so later changes are missing.", newer, newer + 11,
+             WHEN(newer));
 
   view_say(stdout, "After the restore, the infra repository and application repositories deploy any commit that is newer than the state, "
                    "including its release command. Revert any bad commit first.");

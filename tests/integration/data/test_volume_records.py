@@ -272,6 +272,25 @@ def test_a_state_that_is_restored_by_hand_keeps_the_copy_in_use(cluster):
     assert read(c) == "newer"
 
 
+def expect_failed_recovery(c, outdated_on):
+    done = c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=180)
+    assert done.returncode == 1 and f"the copy on {outdated_on} may be outdated" in done.stdout, done.stdout + done.stderr
+    wait_for(lambda: not c.running("shop/db"), 30, message="nothing runs on the outdated copy")
+    return done.stdout
+
+
+def recovery_advice(c):
+    (problem,) = [p for p in c.api("GET", "/api/v1/status").json()["problems"] if p.startswith("volume shop/data is lost")]
+    return re.findall(r"`orcactl ([^`]+)`", problem)
+
+
+def expect_newer_data_after_first_advice(c):
+    c.ctl(*recovery_advice(c)[0].split(), "--yes")
+    runs_on(c, "n1")
+    assert read(c) == "newer"
+    c.ctl("operations", "retry", recovery(c)["operation"], timeout=120)
+
+
 @pytest.mark.long
 @pytest.mark.timeout(400)
 @pytest.mark.parametrize("outdated_copy", ["idle", "in-use"])
@@ -300,19 +319,34 @@ def test_a_recovery_does_not_run_a_service_on_a_copy_that_a_backup_supersedes(ou
         assert [(v["undecided"], v["newer_backup"]) for v in plan["volumes"]] == [(True, "shop.db.1")]
         assert timestamp(plan["state_saved"]) <= saved < timestamp(plan["newer_state_saved"])
 
-        done = c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=180)
-        assert done.returncode == 1, done.stdout + done.stderr
-        assert "the copy on n1 may be outdated" in done.stdout and "is newer than this state" in done.stdout, done.stdout
-        wait_for(lambda: not c.running("shop/db"), 30, message="nothing runs on the outdated copy")
+        assert "is newer than this state" in expect_failed_recovery(c, outdated_on="n1")
+        assert recovery_advice(c)[:2] == ["backup restore shop.db.1", "volume revert shop/data 1"]
+        expect_newer_data_after_first_advice(c)
 
-        (problem,) = [p for p in c.api("GET", "/api/v1/status").json()["problems"] if p.startswith("volume shop/data is lost")]
-        advice = re.findall(r"`orcactl ([^`]+)`", problem)
-        assert advice[:2] == ["backup restore shop.db.1", "volume revert shop/data 1"], problem
 
-        c.ctl(*advice[0].split(), "--yes")
-        runs_on(c, "n1")
-        assert read(c) == "newer"
-        c.ctl("operations", "retry", recovery(c)["operation"], timeout=120)
+@pytest.mark.long
+@pytest.mark.timeout(400)
+def test_a_recovery_stops_an_instance_that_missed_the_replacement_of_its_volume():
+    with Cluster() as c:
+        n2 = c.join("n2")
+        (c.infra / "cluster.toml").write_text(backups.settings(backups.local(c.dir / "disk")))
+        deploy_on(c, "n2", service())
+        write(c, "earlier")
+        (container,) = c.running("shop/db")
+        store_snapshot(c, "save")
+
+        with n2.frozen("agent", "proxy"):
+            wait_for(lambda: n2.state() == "unreachable", 60, message="n2 is gone")
+            c.ctl("volume", "reset", "shop/data", "--yes")
+            runs_on(c, "n1")
+            write(c, "newer")
+            c.ctl("backup", "create", "shop/db")
+            restore_state(c)
+
+        wait_for(lambda: not recovery(c)["waits_for"] and not recovery(c)["silent_nodes"], 150, every=0.5, message="n2 is back")
+        assert container["Id"] in [one["Id"] for one in c.running("shop/db")]
+        expect_failed_recovery(c, outdated_on="n2")
+        expect_newer_data_after_first_advice(c)
 
 
 @pytest.mark.long

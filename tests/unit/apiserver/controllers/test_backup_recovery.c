@@ -1,6 +1,8 @@
 /* Which volumes a restored cluster keeps and restores, and which node gets a backup's secrets. */
 #include "tests/unit/apiserver/controllers/backup_world.h"
 
+#include <inttypes.h>
+
 #include "common/cleanup.h"
 #include "common/spec/spec.h"
 #include "orca-apiserver/controllers/backups/backup_work.h"
@@ -321,13 +323,13 @@ static void test_an_old_copy_keeps_its_date_when_the_home_server_is_replaced(voi
   world_free(w);
 }
 
-static void test_a_standby_copy_keeps_the_date_of_its_data(void **state) {
+static void test_a_standby_copy_may_be_newer_than_the_state_says(void **state) {
   (void)state;
   struct world *w = held(false);
   put_second_copy(w, MODEL__COPY_ROLE__COPY_STANDBY, T0, T0 - HOUR);
 
   expect_plan_and_release(w, "shop/data restore 2; ");
-  assert_int_equal(volume_copy(data(w), 2)->since_ms, T0 - HOUR);
+  assert_in_range(volume_copy(data(w), 2)->since_ms, writer_now_ms(&w->api.writer) - 1000, writer_now_ms(&w->api.writer));
   assert_int_equal(volume_copy(data(w), 2)->doubt, MODEL__COPY_DOUBT__DOUBT_INCOMPLETE);
   world_free(w);
 }
@@ -387,6 +389,25 @@ static void test_a_backup_supersedes_a_restarted_old_copy_but_not_a_found_one(vo
   }
 }
 
+static void test_an_untracked_copy_ranks_below_a_later_backup_from_another_node(void **state) {
+  (void)state;
+  for (int64_t created_ms = T0 + 4 * DAY; created_ms <= T0 + 6 * DAY; created_ms += 2 * DAY) {
+    struct world *w = held(false);
+    put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, T0 + 9 * DAY, 0);
+    put_found_backup(w, 5, "n2");
+
+    AUTO_PB Model__VolumeRecord *record = (void *)pb_clone(&data(w)->base);
+    AUTO_FREE char *name = xasprintf("-%" PRIx64 "-2-shop.data", (uint64_t)created_ms);
+    api_set_text(&record->copies[1]->name, name);
+    put(w, KEY_VOLUMES "shop/data", &record->base);
+    put_node(w, "n1", true, name);
+
+    expect_plan_and_release(w, "shop/data keep 0; ");
+    assert_int_equal(volume_copy(data(w), 2)->since_ms > T0 + 5 * DAY, created_ms > T0 + 5 * DAY);
+    world_free(w);
+  }
+}
+
 static void test_the_hold_dates_the_state_by_its_own_records(void **state) {
   (void)state;
   for (int64_t event_ms = T0 - HOUR; event_ms <= T0 + HOUR; event_ms += 2 * HOUR) {
@@ -430,10 +451,11 @@ int main(void) {
       cmocka_unit_test(test_a_master_that_does_not_lead_reads_progress_from_the_records),
       cmocka_unit_test(test_kept_storage_of_a_driver_is_reported_as_unverified),
       cmocka_unit_test(test_an_old_copy_keeps_its_date_when_the_home_server_is_replaced),
-      cmocka_unit_test(test_a_standby_copy_keeps_the_date_of_its_data),
+      cmocka_unit_test(test_a_standby_copy_may_be_newer_than_the_state_says),
       cmocka_unit_test(test_the_plan_reports_idle_copies_as_undecided),
       cmocka_unit_test(test_only_the_newest_backup_from_another_node_supersedes_a_copy),
       cmocka_unit_test(test_a_backup_supersedes_a_restarted_old_copy_but_not_a_found_one),
+      cmocka_unit_test(test_an_untracked_copy_ranks_below_a_later_backup_from_another_node),
       cmocka_unit_test(test_the_hold_dates_the_state_by_its_own_records),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
