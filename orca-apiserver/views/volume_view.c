@@ -318,7 +318,7 @@ static struct recovery_option standby_option(const struct api_cache *cache, cons
 static const char *doubt_text(const Model__VolumeCopy *copy) {
   switch (copy->doubt) {
   case DOUBT(UNDATED):
-    return ", and possibly earlier data too";
+    return " and may be much older";
   case DOUBT(INCOMPLETE):
     return " and may be incomplete";
   case DOUBT(REACTIVATED):

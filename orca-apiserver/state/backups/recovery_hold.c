@@ -154,15 +154,10 @@ struct volume_outcome volume_hold_outcome(const struct api_cache *cache, const M
   return outcome;
 }
 
-/* ---- the end of the hold ---- */
+/* ---- the dates of copies ---- */
 
-static Model__CopyDoubt doubt_about(const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
-  if (copy->role == ROLE(CURRENT))
-    return DOUBT(UNDATED);
-  if (copy->role != ROLE(OLD))
-    return DOUBT(INCOMPLETE);
-  return outcome->undecided && copy->doubt == DOUBT(NONE) ? DOUBT(REACTIVATED) : copy->doubt;
-}
+/* `status` and `volume revert` rank copies and backups by date. A copy gets the latest time at which its data can end. Differences of a few
+ * milliseconds order the copies that have the same limit. */
 
 static bool is_untracked(const struct api_cache *cache, const Model__VolumeCopy *copy) {
   return copy->role == ROLE(OLD) && !is_snapshot(copy) && is_found_during_hold(cache, copy);
@@ -174,36 +169,69 @@ static int64_t created_ms(const Model__VolumeCopy *copy) {
   return *name == '-' ? strtoll(name + 1, NULL, 16) : 0;
 }
 
-static int64_t untracked_copy_end_ms(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
-  const Model__Backup *later = backup_from_other_node(cache, record, copy, created_ms(copy));
-  return later ? later->requested_ms - 1 : copy->since_ms;
-}
-
-/* The recorded copy ranks below what has probably replaced it. */
-static int64_t current_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const struct volume_outcome *outcome) {
-  int64_t end_ms = outcome->newer_backup ? outcome->newer_backup->requested_ms - 1 : edit->now_ms;
+/* The later that such copies were created, the higher they rank. */
+static int64_t untracked_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  const Model__Backup *later = backup_from_other_node(edit->cache, record, copy, created_ms(copy));
+  int64_t end_ms = (later ? later->requested_ms : edit->now_ms) - 1;
 
   for (size_t i = 0; i < record->n_copies; i++)
-    if (is_untracked(edit->cache, record->copies[i]))
-      end_ms = MIN(end_ms, untracked_copy_end_ms(edit->cache, record, record->copies[i]) - 1);
+    end_ms -= is_untracked(edit->cache, record->copies[i]) && created_ms(record->copies[i]) > created_ms(copy);
   return end_ms;
 }
 
-/* Returns the latest time at which the copy's data can end. `status` ranks the recovery options by it. */
+static int64_t below_untracked_ms(const Model__VolumeRecord *record, int64_t limit_ms) {
+  return limit_ms - (int64_t)record->n_copies - 1;
+}
+
+/* The recorded copy ranks below what has probably replaced it. */
+static int64_t current_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record) {
+  const Model__VolumeCopy *current = volume_current(record);
+  const Model__Backup *later = current ? backup_from_other_node(edit->cache, record, current, current->since_ms) : NULL;
+  if (later)
+    return below_untracked_ms(record, later->requested_ms);
+
+  for (size_t i = 0; i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    if (is_untracked(edit->cache, copy) && !backup_from_other_node(edit->cache, record, copy, created_ms(copy)))
+      return below_untracked_ms(record, edit->now_ms);
+  }
+  return edit->now_ms;
+}
+
 static int64_t data_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                            const struct volume_outcome *outcome) {
   if (is_untracked(edit->cache, copy))
-    return untracked_copy_end_ms(edit->cache, record, copy);
+    return untracked_copy_end_ms(edit, record, copy);
   if (copy->role == ROLE(CURRENT))
-    return current_copy_end_ms(edit, record, outcome);
+    return current_copy_end_ms(edit, record);
 
-  /* Syncs continued after the state was saved. */
-  if (copy->role == ROLE(STANDBY))
-    return current_copy_end_ms(edit, record, outcome) - 1;
-  if (copy->role == ROLE(SPARE))
-    return current_copy_end_ms(edit, record, outcome) - 2;
+  /* After a revert or a failover, this copy's node has created the backup. */
+  const Model__FoundCopy *found = living(edit->cache, copy);
+  bool has_taken_over = outcome->newer_backup && strcmp(PB_STR(outcome->newer_backup->node), PB_STR(copy->node)) == 0;
+  if (has_taken_over && found && found->in_use)
+    return edit->now_ms;
+  if (copy->role == ROLE(OLD))
+    return copy->since_ms;
 
-  return copy->role != ROLE(OLD) && copy->moment_ms ? copy->moment_ms : copy->since_ms;
+  bool is_replica = copy->role == ROLE(STANDBY) || copy->role == ROLE(SPARE);
+  int64_t spare_ms = copy->role == ROLE(SPARE);
+  if (is_replica && has_taken_over)
+    return below_untracked_ms(record, edit->now_ms) - spare_ms;
+
+  /* Syncs that worked have continued after the state was saved. */
+  if (is_replica && record->standby && !record->standby->failures)
+    return current_copy_end_ms(edit, record) - 1 - spare_ms;
+  return copy->moment_ms ? copy->moment_ms : copy->since_ms;
+}
+
+/* ---- the end of the hold ---- */
+
+static Model__CopyDoubt doubt_about(const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
+  if (copy->role == ROLE(CURRENT))
+    return DOUBT(UNDATED);
+  if (copy->role != ROLE(OLD))
+    return DOUBT(INCOMPLETE);
+  return outcome->undecided && copy->doubt == DOUBT(NONE) ? DOUBT(REACTIVATED) : copy->doubt;
 }
 
 /* Makes the copy an old one that never expires: it may have come into use after the state was saved, on a node that is unreachable now. */

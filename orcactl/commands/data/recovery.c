@@ -130,7 +130,7 @@ static void print_state_age(const json_t *plan) {
 
   const char *newer = json_text(plan, "newer_state_saved");
   if (strlen(newer) > 11)
-    view_say(stdout, "Warning: a cluster backup from %.10s %.8s UTC (%s) is newer than this state, so later changes are missing.", newer, newer + 11,
+    view_say(stdout, "Warning: a cluster backup from %.10s %.8s UTC (%s) is newer than this state. Repeat the changes in between.", newer, newer + 11,
              WHEN(newer));
 
   view_say(stdout, "After the restore, the infra repository and application repositories deploy any commit that is newer than the state, "

@@ -323,15 +323,28 @@ static void test_an_old_copy_keeps_its_date_when_the_home_server_is_replaced(voi
   world_free(w);
 }
 
-static void test_a_standby_copy_may_be_newer_than_the_state_says(void **state) {
-  (void)state;
-  struct world *w = held(false);
+static void put_standby(struct world *w, uint32_t failures) {
   put_second_copy(w, MODEL__COPY_ROLE__COPY_STANDBY, T0, T0 - HOUR);
 
-  expect_plan_and_release(w, "shop/data restore 2; ");
-  assert_in_range(volume_copy(data(w), 2)->since_ms, writer_now_ms(&w->api.writer) - 1000, writer_now_ms(&w->api.writer));
-  assert_int_equal(volume_copy(data(w), 2)->doubt, MODEL__COPY_DOUBT__DOUBT_INCOMPLETE);
-  world_free(w);
+  Model__VolumeStandby standby = MODEL__VOLUME_STANDBY__INIT;
+  PB_SET(&standby, failures, failures);
+  Model__VolumeRecord record = *data(w);
+  record.standby = &standby;
+  put(w, KEY_VOLUMES "shop/data", &record.base);
+}
+
+static void test_a_standby_copy_is_recent_unless_its_syncs_were_failing(void **state) {
+  (void)state;
+  for (uint32_t failures = 0; failures < 2; failures++) {
+    struct world *w = held(false);
+    put_standby(w, failures);
+
+    expect_plan_and_release(w, "shop/data restore 2; ");
+    int64_t expected_ms = failures ? T0 - HOUR : writer_now_ms(&w->api.writer);
+    assert_in_range(volume_copy(data(w), 2)->since_ms, expected_ms - 1000, expected_ms);
+    assert_int_equal(volume_copy(data(w), 2)->doubt, MODEL__COPY_DOUBT__DOUBT_INCOMPLETE);
+    world_free(w);
+  }
 }
 
 static void test_the_plan_reports_idle_copies_as_undecided(void **state) {
@@ -389,6 +402,19 @@ static void test_a_backup_supersedes_a_restarted_old_copy_but_not_a_found_one(vo
   }
 }
 
+/* Ends the hold on day 10, and returns the date of a copy. */
+static int64_t date_after_release(struct world *w, uint32_t copy) {
+  if (cluster_is_held(&w->api.cache)) {
+    struct storec_txn *txn = storec_txn_new();
+    struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+    edit.now_ms = T0 + 10 * DAY;
+    volumes_release_cluster(&edit);
+    volume_edit_end(&edit);
+    commit(w, txn);
+  }
+  return volume_copy(data(w), copy)->since_ms;
+}
+
 static void test_an_untracked_copy_ranks_below_a_later_backup_from_another_node(void **state) {
   (void)state;
   for (int64_t created_ms = T0 + 4 * DAY; created_ms <= T0 + 6 * DAY; created_ms += 2 * DAY) {
@@ -402,10 +428,24 @@ static void test_an_untracked_copy_ranks_below_a_later_backup_from_another_node(
     put(w, KEY_VOLUMES "shop/data", &record->base);
     put_node(w, "n1", true, name);
 
-    expect_plan_and_release(w, "shop/data keep 0; ");
-    assert_int_equal(volume_copy(data(w), 2)->since_ms > T0 + 5 * DAY, created_ms > T0 + 5 * DAY);
+    assert_int_equal(date_after_release(w, 2) > T0 + 5 * DAY, created_ms > T0 + 5 * DAY);
     world_free(w);
   }
+}
+
+static void test_the_copy_on_the_node_of_the_newest_backup_ranks_first(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  put_standby(w, 0);
+  put_found_backup(w, 5, "n1"); /* after a failover */
+  assert_true(date_after_release(w, 2) > T0 + 5 * DAY && date_after_release(w, 1) < T0 + 5 * DAY);
+  world_free(w);
+
+  w = held(true);
+  put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, T0 + 9 * DAY, 0);
+  put_found_backup(w, 5, "n2"); /* after a move that was reverted */
+  assert_true(date_after_release(w, 1) > T0 + 5 * DAY && date_after_release(w, 2) < T0 + 5 * DAY);
+  world_free(w);
 }
 
 static void test_the_hold_dates_the_state_by_its_own_records(void **state) {
@@ -451,11 +491,12 @@ int main(void) {
       cmocka_unit_test(test_a_master_that_does_not_lead_reads_progress_from_the_records),
       cmocka_unit_test(test_kept_storage_of_a_driver_is_reported_as_unverified),
       cmocka_unit_test(test_an_old_copy_keeps_its_date_when_the_home_server_is_replaced),
-      cmocka_unit_test(test_a_standby_copy_may_be_newer_than_the_state_says),
+      cmocka_unit_test(test_a_standby_copy_is_recent_unless_its_syncs_were_failing),
       cmocka_unit_test(test_the_plan_reports_idle_copies_as_undecided),
       cmocka_unit_test(test_only_the_newest_backup_from_another_node_supersedes_a_copy),
       cmocka_unit_test(test_a_backup_supersedes_a_restarted_old_copy_but_not_a_found_one),
       cmocka_unit_test(test_an_untracked_copy_ranks_below_a_later_backup_from_another_node),
+      cmocka_unit_test(test_the_copy_on_the_node_of_the_newest_backup_ranks_first),
       cmocka_unit_test(test_the_hold_dates_the_state_by_its_own_records),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
