@@ -5,6 +5,7 @@
 #include "common/log.h"
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/containers/operation.h"
+#include "orca-agent/containers/subpath_hold.h"
 #include "orca-agent/gc/cleaner.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/volumes/volume_hold.h"
@@ -59,6 +60,7 @@ static void on_containers(void *arg, const struct docker_reply *reply) {
   if (reply->code == ERR_NONE && !l->ctx->agent->closing) {
     cleaner_note(l->ctx->cleaner, reply->json);
     image_volumes_note_listed(l->ctx->image_volumes, reply->json);
+    subpath_holds_remove_leftovers(l->ctx, reply->json);
     volume_holds_remove_leftovers(l->ctx->volumes, reply->json);
     volume_pauses_remove_leftovers(l->ctx->volumes, reply->json);
   }

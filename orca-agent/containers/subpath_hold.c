@@ -18,6 +18,7 @@
 
 #define QUICK (30 * NS_PER_SEC)
 #define TOOLS 2
+#define LABEL_AGENT "orca.subpaths" /* of a tool container: the process ID of the agent that started it */
 
 struct subpath_hold {
   struct container_context *ctx;
@@ -90,6 +91,20 @@ void subpath_holds_release(struct container_context *ctx, uint64_t op) {
   }
 }
 
+static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
+  (void)arg;
+  if (reply->code != ERR_NONE && reply->code != ERR_NOT_FOUND)
+    log_warn("failed to remove a leftover subpath helper container", "error", reply->message);
+}
+
+void subpath_holds_remove_leftovers(struct container_context *ctx, const json_t *containers) {
+  json_each(container, containers) {
+    const char *agent = json_text(json_object_get(container, "Labels"), LABEL_AGENT), *id = json_text(container, "Id");
+    if (*agent && strtol(agent, NULL, 10) != getpid() && strspn(id, "0123456789abcdef") == strlen(id))
+      docker_ask(ctx->agent->docker, on_leftover_removed, NULL, QUICK, NULL, "DELETE", "/containers/%s?force=1", id);
+  }
+}
+
 /* ---- the steps ---- */
 
 static void run_tool(struct subpath_hold *h, bool check, tool_answer_fn *done) {
@@ -106,6 +121,8 @@ static void run_tool(struct subpath_hold *h, bool check, tool_answer_fn *done) {
   }
   json_t *body = volume_tool_json(h->ctx->agent->core, words, mounts);
   json_object_set_new(json_object_get(body, "HostConfig"), "AutoRemove", json_true());
+  json_object_set_new(json_object_get(body, "Labels"), AGENT_LABEL_NODE, json_string(h->ctx->agent->core->node));
+  json_object_set_new(json_object_get(body, "Labels"), LABEL_AGENT, json_sprintf("%ld", (long)getpid()));
   tool_name(h, h->tools++, name);
   tool_answer_ask(h->ctx->agent, name, body, true, done, h);
 }

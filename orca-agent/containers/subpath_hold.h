@@ -19,5 +19,7 @@ void subpath_hold_start(struct container_context *ctx, const struct agent_action
                         void (*go)(struct container_context *ctx, const struct agent_action *act));
 void subpath_holds_release(struct container_context *ctx,
                            uint64_t op); /* call it when an action has ended; 0: all of them, when the agent is closing */
+/* Removes the tool containers of an agent that was killed, which keep their volumes in use. containers: Docker's list for this node. */
+void subpath_holds_remove_leftovers(struct container_context *ctx, const json_t *containers);
 
 #endif

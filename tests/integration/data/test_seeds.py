@@ -1,5 +1,6 @@
 """docs/services/volumes.md: volumes that begin with a folder's files, folders of volumes, and large shipped files."""
 import base64
+import concurrent.futures
 import hashlib
 import io
 import os
@@ -156,6 +157,19 @@ def test_log_files_in_a_subpath_are_rotated(c):
     sh(c, "rotate/db", "head -c 5000 /dev/zero >/logs/x.log")
     c.kill("agent")
     wait_for(lambda: "x.log.1" in c.ctl("exec", "rotate/db", "--", "sh", "-c", "ls /logs", check=False).stdout, 60, every=0.5, message="it is rotated")
+
+
+@long
+def test_the_subpath_helpers_of_a_killed_agent_are_removed(c):
+    c.write("left", service(more='volumes = [{ source = "v", target = "/data", subpath = "a" }]'))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        deploying = pool.submit(c.ctl, "-C", str(c.infra), "deploy", "--project", "left")
+        wait_for(lambda: c.running("left/db"), 60, every=0.002, message="the container runs")
+        c.kill("agent")  # before it has removed both helpers
+        deploying.result(120)
+
+    wait_for(lambda: "subpaths" not in docker("ps", "-a", "--filter", f"label=orca.cluster={c.id}"), message="the helpers are gone")
+    assert sh(c, "left/db", "echo kept >/data/file; cat /data/file") == "kept"
 
 
 @long
