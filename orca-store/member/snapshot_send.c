@@ -37,7 +37,7 @@ static void end(struct snapshot_sending *sending) {
   free(sending);
 }
 
-/* The core then probes the member, and requests another snapshot if the log has been compacted meanwhile. */
+/* Ends the transfer. The Raft core then probes the member, and requests another snapshot if the member is still behind the log. */
 static void finish(struct snapshot_sending *sending) {
   struct store *s = sending->s;
   struct raft_event ev = {.type = RAFT_EV_SNAPSHOT_SENT, .peer = sending->to, .ok = false};

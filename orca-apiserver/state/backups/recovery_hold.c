@@ -28,7 +28,7 @@ static void put_hold(const struct api_cache *cache, int64_t held_ms, int64_t sav
   api_put_at(txn, KEY_STORAGE, mod, &state.base);
 }
 
-/* The scheduler's events do not count, because it may have started before the hold. */
+/* Ignores the scheduler's events, because the scheduler may write new ones before the hold starts. */
 static int64_t last_event_ms(const struct api_cache *cache, int64_t now_ms) {
   size_t count;
   const struct api_smap_entry *events = api_cache_all(cache, API_HISTORY_APISERVER, &count);
@@ -75,7 +75,7 @@ static const Model__FoundCopy *living(const struct api_cache *cache, const Model
   return status && !node_is_gone(cache, copy->node) ? node_found_copy(cache, copy->node, copy->name) : NULL;
 }
 
-/* Returns whether the copy can never have become the active one. */
+/* Returns whether the copy belongs to a snapshot, which is never a candidate for the active copy. */
 static bool is_snapshot(const Model__VolumeCopy *copy) {
   return copy->role == ROLE(SNAPSHOT) || volume_copy_has_snapshot_name(PB_STR(copy->name));
 }
@@ -113,7 +113,7 @@ static bool may_be_newer(const struct api_cache *cache, const Model__VolumeCopy 
   return home_answers || copy->role == ROLE(NEW) || is_found_during_hold(cache, copy);
 }
 
-/* Only a container shows which of several copies is the active one. */
+/* Prefers the copy that a container uses. If several copies may be the newest and none is in use, the user must choose. */
 static struct volume_outcome choose_copy(const struct api_cache *cache, const Model__VolumeRecord *record) {
   const Model__VolumeCopy *current = volume_current(record), *used = NULL, *rival = NULL;
 
@@ -245,7 +245,7 @@ static void retire(struct volume_edit *edit, const Model__VolumeRecord *cached, 
   PB_SET(copy, doubt, doubt_about(before, outcome));
   copy->since_ms = data_end_ms(edit, cached, before, outcome);
 
-  /* These two may have exchanged their roles any number of times. */
+  /* Each sync swaps the standby and spare copies, so the restored state cannot tell which one is complete. */
   if (before->role == ROLE(STANDBY) || before->role == ROLE(SPARE))
     api_set_text(&copy->origin, "replicated, possibly incomplete");
 }
