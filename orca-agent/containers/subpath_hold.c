@@ -99,7 +99,11 @@ static void on_leftover_removed(void *arg, const struct docker_reply *reply) {
 
 void subpath_holds_remove_leftovers(struct container_context *ctx, const json_t *containers) {
   json_each(container, containers) {
-    const char *agent = json_text(json_object_get(container, "Labels"), LABEL_AGENT), *id = json_text(container, "Id");
+    const json_t *labels = json_object_get(container, "Labels");
+    if (json_object_get(labels, AGENT_LABEL_INSTANCE)) /* its image can have any label */
+      continue;
+
+    const char *agent = json_text(labels, LABEL_AGENT), *id = json_text(container, "Id");
     if (*agent && strtol(agent, NULL, 10) != getpid() && strspn(id, "0123456789abcdef") == strlen(id))
       docker_ask(ctx->agent->docker, on_leftover_removed, NULL, QUICK, NULL, "DELETE", "/containers/%s?force=1", id);
   }
