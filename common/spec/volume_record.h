@@ -62,9 +62,9 @@ const Model__VolumeCopy *volume_spare(const Model__VolumeRecord *record);       
 const char *volume_home(const Model__VolumeRecord *record);                               /* the node of the current copy, or "" */
 const Model__VolumeOperation *volume_replacement(const Model__VolumeRecord *record);      /* its operation, unless that only reads */
 bool volume_stops_users(const Model__VolumeRecord *record);                               /* its operation needs the current copy for itself */
-/* Whether a recovery found a later backup from another node. No instance may keep writing to the volume until the user has chosen its data. */
+/* Whether a recovery found that another node has used the volume. No instance may keep writing to it until the user has chosen its data. */
 bool volume_is_superseded(const Model__VolumeRecord *record);
-#define VOLUME_REASON_SUPERSEDED "its copy may be outdated, because another node created a later backup" /* stored and compared */
+#define VOLUME_REASON_SUPERSEDED "its copy may be outdated, because another node has also used the volume" /* stored and compared */
 bool volume_awaits_loader(const Model__VolumeRecord *record, const char *service); /* its restore wants a loading instance of this service */
 /* Which record an instance on the node uses: that of the volume itself if its copy is there, else the node's slot. A per-node instance never uses
  * another node's volume. NULL: its volume does not exist yet. */

@@ -1512,6 +1512,7 @@ schemas:
             unverified: {type: boolean}
             undecided: {type: boolean}
             newer_backup: {type: string}
+            also_used_on: {type: string}
             database: {type: string}
             member: {type: integer}
             archive: {type: string}

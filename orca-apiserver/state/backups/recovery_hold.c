@@ -80,17 +80,27 @@ static bool is_snapshot(const Model__VolumeCopy *copy) {
   return copy->role == ROLE(SNAPSHOT) || volume_copy_has_snapshot_name(PB_STR(copy->name));
 }
 
+static bool is_in_use(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  const Model__FoundCopy *found = copy->content_only || is_snapshot(copy) ? NULL : living(cache, copy);
+  return found && found->in_use;
+}
+
+/* Replication updates a member's outdated copy, and nodes do not list a driver's storage. */
+static bool can_be_superseded(const Model__VolumeRecord *record) {
+  return !record->member && record->storage == MODEL__VOLUME_STORAGE__STORAGE_DOCKER;
+}
+
 static bool is_found_during_hold(const struct api_cache *cache, const Model__VolumeCopy *copy) {
   const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
   return state && copy->since_ms >= state->held_ms;
 }
 
 /* Returns the volume's newest backup if another node than the copy's created it after the state was saved and after since_ms: the volume was moved or
- * restored there. Replication updates a member's outdated copy. Without node_started_ms, a backup may name the node that found it. */
+ * restored there. Without node_started_ms, a backup may name the node that found it. */
 static const Model__Backup *backup_from_other_node(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                                                    int64_t since_ms) {
   const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
-  if (!state || record->member || record->storage != MODEL__VOLUME_STORAGE__STORAGE_DOCKER)
+  if (!state || !can_be_superseded(record))
     return NULL;
 
   struct api_records all = api_records_of_project(cache, API_BACKUPS, record->project);
@@ -113,17 +123,26 @@ static bool may_be_newer(const struct api_cache *cache, const Model__VolumeCopy 
   return home_answers || copy->role == ROLE(NEW) || is_found_during_hold(cache, copy);
 }
 
-/* Prefers the copy that a container uses. If several copies may be the newest and none is in use, the user must choose. */
+/* Returns a node other than the copy's that uses its own copy of the volume, or NULL. One of the two has missed a failover, restore or revert. */
+static const char *other_user_node(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  for (size_t i = 0; can_be_superseded(record) && i < record->n_copies; i++) {
+    const Model__VolumeCopy *other = record->copies[i];
+    if (is_in_use(cache, other) && strcmp(other->node, copy->node) != 0)
+      return other->node;
+  }
+  return NULL;
+}
+
+/* Prefers the copy that a container uses. The user must choose if several nodes use a copy, or if none does and several copies may be the newest. */
 static struct volume_outcome choose_copy(const struct api_cache *cache, const Model__VolumeRecord *record) {
   const Model__VolumeCopy *current = volume_current(record), *used = NULL, *rival = NULL;
 
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
-    const Model__FoundCopy *found = copy->content_only || is_snapshot(copy) ? NULL : living(cache, copy);
-    if (!found)
+    if (copy->content_only || is_snapshot(copy) || !living(cache, copy))
       continue;
 
-    if (found->in_use && (!used || copy == current))
+    if (is_in_use(cache, copy) && (!used || copy == current))
       used = copy;
     if (copy != current && may_be_newer(cache, copy, current))
       rival = copy;
@@ -136,8 +155,9 @@ static struct volume_outcome choose_copy(const struct api_cache *cache, const Mo
   /* A node that was powered off restarts its containers on a copy that has been replaced. A standby copy in use shows a failover. */
   bool was_active = best->role == ROLE(CURRENT) || best->role == ROLE(OLD);
   const Model__Backup *newer = was_active ? backup_from_other_node(cache, record, best, best->since_ms) : NULL;
-  if (newer || (rival && !used))
-    return (struct volume_outcome){.node = best->node, .undecided = true, .newer_backup = newer};
+  const char *also_used_on = other_user_node(cache, record, best);
+  if (newer || also_used_on || (rival && !used))
+    return (struct volume_outcome){.node = best->node, .undecided = true, .newer_backup = newer, .also_used_on = also_used_on};
   return (struct volume_outcome){.node = best->node, .copy = best};
 }
 
@@ -169,18 +189,42 @@ static int64_t created_ms(const Model__VolumeCopy *copy) {
   return *name == '-' ? strtoll(name + 1, NULL, 16) : 0;
 }
 
-/* The later that such copies were created, the higher they rank. */
+/* Orders untracked copies. An idle one may be the target of a later sync. */
+static bool ranks_above(const struct api_cache *cache, const Model__VolumeCopy *copy, const Model__VolumeCopy *other) {
+  if (is_in_use(cache, copy) != is_in_use(cache, other))
+    return is_in_use(cache, copy);
+  return created_ms(copy) > created_ms(other);
+}
+
 static int64_t untracked_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
   const Model__Backup *later = backup_from_other_node(edit->cache, record, copy, created_ms(copy));
   int64_t end_ms = (later ? later->requested_ms : edit->now_ms) - 1;
 
   for (size_t i = 0; i < record->n_copies; i++)
-    end_ms -= is_untracked(edit->cache, record->copies[i]) && created_ms(record->copies[i]) > created_ms(copy);
+    end_ms -= is_untracked(edit->cache, record->copies[i]) && ranks_above(edit->cache, record->copies[i], copy);
   return end_ms;
 }
 
 static int64_t below_untracked_ms(const Model__VolumeRecord *record, int64_t limit_ms) {
   return limit_ms - (int64_t)record->n_copies - 1;
+}
+
+static bool is_replica(const Model__VolumeCopy *copy) {
+  return copy->role == ROLE(STANDBY) || copy->role == ROLE(SPARE);
+}
+
+static bool has_failed_over_to(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  return is_replica(copy) && is_in_use(cache, copy);
+}
+
+/* After a revert, move or failover, the node of the activated copy creates the backups. */
+static bool has_created_newer_backup(const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
+  return outcome->newer_backup && strcmp(PB_STR(outcome->newer_backup->node), PB_STR(copy->node)) == 0;
+}
+
+/* Returns whether a copy that is inactive in the restored state has evidently been activated since. */
+static bool was_activated(const struct api_cache *cache, const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
+  return has_failed_over_to(cache, copy) || (is_in_use(cache, copy) && has_created_newer_backup(copy, outcome));
 }
 
 /* The recorded copy ranks below what has probably replaced it. */
@@ -192,7 +236,8 @@ static int64_t current_copy_end_ms(const struct volume_edit *edit, const Model__
 
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
-    if (is_untracked(edit->cache, copy) && !backup_from_other_node(edit->cache, record, copy, created_ms(copy)))
+    bool may_be_successor = is_untracked(edit->cache, copy) && !backup_from_other_node(edit->cache, record, copy, created_ms(copy));
+    if (may_be_successor || has_failed_over_to(edit->cache, copy))
       return below_untracked_ms(record, edit->now_ms);
   }
   return edit->now_ms;
@@ -204,30 +249,25 @@ static int64_t data_end_ms(const struct volume_edit *edit, const Model__VolumeRe
     return untracked_copy_end_ms(edit, record, copy);
   if (copy->role == ROLE(CURRENT))
     return current_copy_end_ms(edit, record);
-
-  /* After a revert or a failover, this copy's node has created the backup. */
-  const Model__FoundCopy *found = living(edit->cache, copy);
-  bool has_taken_over = outcome->newer_backup && strcmp(PB_STR(outcome->newer_backup->node), PB_STR(copy->node)) == 0;
-  if (has_taken_over && found && found->in_use)
+  if (was_activated(edit->cache, copy, outcome))
     return edit->now_ms;
   if (copy->role == ROLE(OLD))
     return copy->since_ms;
 
-  bool is_replica = copy->role == ROLE(STANDBY) || copy->role == ROLE(SPARE);
   int64_t spare_ms = copy->role == ROLE(SPARE);
-  if (is_replica && has_taken_over)
+  if (is_replica(copy) && has_created_newer_backup(copy, outcome))
     return below_untracked_ms(record, edit->now_ms) - spare_ms;
 
   /* Syncs that worked have continued after the state was saved. */
-  if (is_replica && record->standby && !record->standby->failures)
+  if (is_replica(copy) && record->standby && !record->standby->failures)
     return current_copy_end_ms(edit, record) - 1 - spare_ms;
   return copy->moment_ms ? copy->moment_ms : copy->since_ms;
 }
 
 /* ---- the end of the hold ---- */
 
-static Model__CopyDoubt doubt_about(const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
-  if (copy->role == ROLE(CURRENT))
+static Model__CopyDoubt doubt_about(const struct api_cache *cache, const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
+  if (copy->role == ROLE(CURRENT) || was_activated(cache, copy, outcome))
     return DOUBT(UNDATED);
   if (copy->role != ROLE(OLD))
     return DOUBT(INCOMPLETE);
@@ -242,11 +282,11 @@ static void retire(struct volume_edit *edit, const Model__VolumeRecord *cached, 
   assert(copy);
 
   volume_set_role(edit, record, copy->number, ROLE(OLD), false);
-  PB_SET(copy, doubt, doubt_about(before, outcome));
+  PB_SET(copy, doubt, doubt_about(edit->cache, before, outcome));
   copy->since_ms = data_end_ms(edit, cached, before, outcome);
 
   /* Each sync swaps the standby and spare copies, so the restored state cannot tell which one is complete. */
-  if (before->role == ROLE(STANDBY) || before->role == ROLE(SPARE))
+  if (is_replica(before) && !has_failed_over_to(edit->cache, before))
     api_set_text(&copy->origin, "replicated, possibly incomplete");
 }
 
@@ -289,7 +329,8 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
   }
 
   if (outcome.undecided) {
-    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, outcome.newer_backup ? VOLUME_REASON_SUPERSEDED : REASON_UNDECIDED);
+    bool is_superseded = outcome.newer_backup || outcome.also_used_on;
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, is_superseded ? VOLUME_REASON_SUPERSEDED : REASON_UNDECIDED);
   } else if (replaces_current) {
     volume_set_role(edit, record, outcome.copy->number, ROLE(CURRENT), false);
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);

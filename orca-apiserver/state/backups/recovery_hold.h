@@ -13,7 +13,8 @@ struct volume_outcome {
   const char *node;                  /* that has a copy to keep; NULL: no reachable node has one */
   const Model__VolumeCopy *copy;     /* that is active afterwards; NULL: none, or storage that nodes do not list */
   bool undecided;                    /* the user must choose the data, so no copy is active and nothing is restored */
-  const Model__Backup *newer_backup; /* the cause of `undecided`: another node created it after the state was saved */
+  const Model__Backup *newer_backup; /* a cause of `undecided`: another node created it after the state was saved */
+  const char *also_used_on;          /* a cause of `undecided`: this second node uses another copy */
 };
 struct volume_outcome volume_hold_outcome(const struct api_cache *cache, const Model__VolumeRecord *record);
 

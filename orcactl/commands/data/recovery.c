@@ -97,6 +97,9 @@ static void volume_row(struct table *t, const json_t *v) {
   if (*json_text(v, "newer_backup"))
     table_cellf(t, TABLE_RED, "unavailable until you choose: the copy on %s may be outdated, because another node has since created backup %s", node,
                 json_text(v, "newer_backup"));
+  else if (*json_text(v, "also_used_on"))
+    table_cellf(t, TABLE_RED, "unavailable until you choose: the copy on %s may be outdated, because %s uses another copy", node,
+                json_text(v, "also_used_on"));
   else if (json_flag(v, "undecided"))
     table_cellf(t, TABLE_RED, "unavailable until you choose: no copy is in use. Run `orcactl status` afterward for the options");
   else if (json_flag(v, "unverified"))

@@ -326,7 +326,8 @@ def test_a_recovery_does_not_run_a_service_on_a_copy_that_a_backup_supersedes(ou
 
 @pytest.mark.long
 @pytest.mark.timeout(400)
-def test_a_recovery_stops_an_instance_that_missed_the_replacement_of_its_volume():
+@pytest.mark.parametrize("has_newer_backup", [True, False], ids=["backup", "no-backup"])
+def test_a_recovery_stops_an_instance_that_missed_the_replacement_of_its_volume(has_newer_backup):
     with Cluster() as c:
         n2 = c.join("n2")
         (c.infra / "cluster.toml").write_text(backups.settings(backups.local(c.dir / "disk")))
@@ -340,11 +341,13 @@ def test_a_recovery_stops_an_instance_that_missed_the_replacement_of_its_volume(
             c.ctl("volume", "reset", "shop/data", "--yes")
             runs_on(c, "n1")
             write(c, "newer")
-            c.ctl("backup", "create", "shop/db")
+            if has_newer_backup:
+                c.ctl("backup", "create", "shop/db")
             restore_state(c)
 
         wait_for(lambda: not recovery(c)["waits_for"] and not recovery(c)["silent_nodes"], 150, every=0.5, message="n2 is back")
         assert container["Id"] in [one["Id"] for one in c.running("shop/db")]
+        assert [volume["also_used_on"] for volume in recovery(c)["volumes"]] == ["n1"]
         expect_failed_recovery(c, outdated_on="n2")
         expect_newer_data_after_first_advice(c)
 

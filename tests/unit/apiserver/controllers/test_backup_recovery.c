@@ -386,16 +386,21 @@ static void test_only_the_newest_backup_from_another_node_supersedes_a_copy(void
   world_free(w);
 }
 
+static void use_copy_on(struct world *w, const char *node) {
+  AUTO_PB Model__NodeStatus *status = (void *)pb_clone(&api_cache_node_status(&w->api.cache, node)->base);
+  AUTO_FREE char *key = xasprintf(KEY_NODE_STATUS "%s", node);
+
+  PB_SET(status->storage->copies[0], in_use, true);
+  put(w, key, &status->base);
+}
+
 static void test_a_backup_supersedes_a_restarted_old_copy_but_not_a_found_one(void **state) {
   (void)state;
   for (int found = 0; found < 2; found++) {
     struct world *w = held(false);
     put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, found ? T0 + 9 * DAY : T0 - DAY, 0);
     put_found_backup(w, 5, "n2");
-
-    AUTO_PB Model__NodeStatus *status = (void *)pb_clone(&api_cache_node_status(&w->api.cache, "n1")->base);
-    PB_SET(status->storage->copies[0], in_use, true);
-    put(w, KEY_NODE_STATUS "n1", &status->base);
+    use_copy_on(w, "n1");
 
     assert_int_equal(volume_hold_outcome(&w->api.cache, data(w)).undecided, !found);
     world_free(w);
@@ -448,6 +453,66 @@ static void test_the_copy_on_the_node_of_the_newest_backup_ranks_first(void **st
   world_free(w);
 }
 
+static void test_the_user_chooses_between_copies_that_two_nodes_use(void **state) {
+  (void)state;
+  static const struct {
+    Model__CopyRole role;
+    int64_t since_ms;
+    bool ranks_first;
+    Model__CopyDoubt doubt;
+  } cases[] = {
+      {MODEL__COPY_ROLE__COPY_STANDBY, T0, true, MODEL__COPY_DOUBT__DOUBT_UNDATED},           /* after a failover */
+      {MODEL__COPY_ROLE__COPY_OLD, T0 + 9 * DAY, true, MODEL__COPY_DOUBT__DOUBT_REACTIVATED}, /* after a restore */
+      {MODEL__COPY_ROLE__COPY_OLD, T0 - DAY, false, MODEL__COPY_DOUBT__DOUBT_REACTIVATED},    /* replaced before the state was saved */
+  };
+
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct world *w = held(true);
+    put_second_copy(w, cases[i].role, cases[i].since_ms, 0);
+    use_copy_on(w, "n2");
+    assert_false(volume_hold_outcome(&w->api.cache, data(w)).undecided);
+
+    use_copy_on(w, "n1");
+    assert_string_equal(volume_hold_outcome(&w->api.cache, data(w)).also_used_on, "n1");
+    assert_int_equal(date_after_release(w, 2) > date_after_release(w, 1), cases[i].ranks_first);
+    assert_int_equal(volume_copy(data(w), 2)->doubt, cases[i].doubt);
+    assert_true(volume_is_superseded(data(w)));
+    world_free(w);
+  }
+}
+
+static void test_the_target_of_a_move_is_complete_once_its_node_has_created_a_backup(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  put_second_copy(w, MODEL__COPY_ROLE__COPY_NEW, T0, 0);
+  put_found_backup(w, 5, "n1");
+  use_copy_on(w, "n1");
+  use_copy_on(w, "n2");
+
+  assert_true(date_after_release(w, 2) > T0 + 5 * DAY);
+  assert_int_equal(volume_copy(data(w), 2)->doubt, MODEL__COPY_DOUBT__DOUBT_UNDATED);
+  world_free(w);
+}
+
+static void test_an_untracked_copy_in_use_ranks_above_a_later_idle_one(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, T0 + 9 * DAY, 0);
+  use_copy_on(w, "n1");
+  use_copy_on(w, "n2");
+
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  edit.now_ms = T0 + 9 * DAY;
+  volume_add_copy(&edit, volume_edit_record(&edit, data(w)), "n3", "-2-3-shop.data", MODEL__COPY_ROLE__COPY_OLD, "test");
+  volume_edit_end(&edit);
+  commit(w, txn);
+  put_node(w, "n3", true, "-2-3-shop.data");
+
+  assert_true(date_after_release(w, 2) > date_after_release(w, 3) && date_after_release(w, 3) > date_after_release(w, 1));
+  world_free(w);
+}
+
 static void test_the_hold_dates_the_state_by_its_own_records(void **state) {
   (void)state;
   for (int64_t event_ms = T0 - HOUR; event_ms <= T0 + HOUR; event_ms += 2 * HOUR) {
@@ -497,6 +562,9 @@ int main(void) {
       cmocka_unit_test(test_a_backup_supersedes_a_restarted_old_copy_but_not_a_found_one),
       cmocka_unit_test(test_an_untracked_copy_ranks_below_a_later_backup_from_another_node),
       cmocka_unit_test(test_the_copy_on_the_node_of_the_newest_backup_ranks_first),
+      cmocka_unit_test(test_the_user_chooses_between_copies_that_two_nodes_use),
+      cmocka_unit_test(test_the_target_of_a_move_is_complete_once_its_node_has_created_a_backup),
+      cmocka_unit_test(test_an_untracked_copy_in_use_ranks_above_a_later_idle_one),
       cmocka_unit_test(test_the_hold_dates_the_state_by_its_own_records),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
