@@ -9,6 +9,7 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define ROLE(name) MODEL__COPY_ROLE__COPY_##name
@@ -80,9 +81,12 @@ static bool is_snapshot(const Model__VolumeCopy *copy) {
   return copy->role == ROLE(SNAPSHOT) || volume_copy_has_snapshot_name(PB_STR(copy->name));
 }
 
+static bool is_candidate(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  return !copy->content_only && !is_snapshot(copy) && living(cache, copy);
+}
+
 static bool is_in_use(const struct api_cache *cache, const Model__VolumeCopy *copy) {
-  const Model__FoundCopy *found = copy->content_only || is_snapshot(copy) ? NULL : living(cache, copy);
-  return found && found->in_use;
+  return is_candidate(cache, copy) && living(cache, copy)->in_use;
 }
 
 /* Replication updates a member's outdated copy, and nodes do not list a driver's storage. */
@@ -123,11 +127,16 @@ static bool may_be_newer(const struct api_cache *cache, const Model__VolumeCopy 
   return home_answers || copy->role == ROLE(NEW) || is_found_during_hold(cache, copy);
 }
 
+/* The state cannot tell that a volume deployed after it is shared. Copies with different data have different names. */
+static bool may_be_shared(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *a, const Model__VolumeCopy *b) {
+  return strcmp(a->name, b->name) == 0 && !volume_definition(cache, record->project, record->name);
+}
+
 /* Returns a node other than the copy's that uses its own copy of the volume, or NULL. One of the two has missed a failover, restore or revert. */
 static const char *other_user_node(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
   for (size_t i = 0; can_be_superseded(record) && i < record->n_copies; i++) {
     const Model__VolumeCopy *other = record->copies[i];
-    if (is_in_use(cache, other) && strcmp(other->node, copy->node) != 0)
+    if (is_in_use(cache, other) && strcmp(other->node, copy->node) != 0 && !may_be_shared(cache, record, copy, other))
       return other->node;
   }
   return NULL;
@@ -139,7 +148,7 @@ static struct volume_outcome choose_copy(const struct api_cache *cache, const Mo
 
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
-    if (copy->content_only || is_snapshot(copy) || !living(cache, copy))
+    if (!is_candidate(cache, copy))
       continue;
 
     if (is_in_use(cache, copy) && (!used || copy == current))
@@ -196,25 +205,24 @@ static bool ranks_above(const struct api_cache *cache, const Model__VolumeCopy *
   return created_ms(copy) > created_ms(other);
 }
 
-static int64_t untracked_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+static int64_t below_untracked_ms(const Model__VolumeRecord *record, int64_t limit_ms) {
+  return limit_ms - (int64_t)record->n_copies - 1;
+}
+
+static int64_t untracked_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
+                                     const struct volume_outcome *outcome) {
   const Model__Backup *later = backup_from_other_node(edit->cache, record, copy, created_ms(copy));
   int64_t end_ms = (later ? later->requested_ms : edit->now_ms) - 1;
 
   for (size_t i = 0; i < record->n_copies; i++)
     end_ms -= is_untracked(edit->cache, record->copies[i]) && ranks_above(edit->cache, record->copies[i], copy);
-  return end_ms;
+
+  bool ranks_below_all_in_use = outcome->also_used_on && !is_in_use(edit->cache, copy);
+  return ranks_below_all_in_use ? below_untracked_ms(record, end_ms) : end_ms;
 }
 
-static int64_t below_untracked_ms(const Model__VolumeRecord *record, int64_t limit_ms) {
-  return limit_ms - (int64_t)record->n_copies - 1;
-}
-
-static bool is_replica(const Model__VolumeCopy *copy) {
+static bool is_sync_copy(const Model__VolumeCopy *copy) {
   return copy->role == ROLE(STANDBY) || copy->role == ROLE(SPARE);
-}
-
-static bool has_failed_over_to(const struct api_cache *cache, const Model__VolumeCopy *copy) {
-  return is_replica(copy) && is_in_use(cache, copy);
 }
 
 /* After a revert, move or failover, the node of the activated copy creates the backups. */
@@ -224,11 +232,24 @@ static bool has_created_newer_backup(const Model__VolumeCopy *copy, const struct
 
 /* Returns whether a copy that is inactive in the restored state has evidently been activated since. */
 static bool was_activated(const struct api_cache *cache, const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
-  return has_failed_over_to(cache, copy) || (is_in_use(cache, copy) && has_created_newer_backup(copy, outcome));
+  if (copy->role == ROLE(CURRENT) || !is_in_use(cache, copy))
+    return false;
+
+  /* Beside the active copy, a new one is used only by the loader of an unfinished restore. */
+  bool has_replaced_active = copy->role == ROLE(NEW) && outcome->also_used_on;
+  return is_sync_copy(copy) || has_replaced_active || has_created_newer_backup(copy, outcome);
+}
+
+/* An untracked copy in use was activated even later. */
+static int64_t activated_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record) {
+  for (size_t i = 0; i < record->n_copies; i++)
+    if (is_untracked(edit->cache, record->copies[i]) && is_in_use(edit->cache, record->copies[i]))
+      return below_untracked_ms(record, edit->now_ms) + 1;
+  return edit->now_ms;
 }
 
 /* The recorded copy ranks below what has probably replaced it. */
-static int64_t current_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record) {
+static int64_t current_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const struct volume_outcome *outcome) {
   const Model__VolumeCopy *current = volume_current(record);
   const Model__Backup *later = current ? backup_from_other_node(edit->cache, record, current, current->since_ms) : NULL;
   if (later)
@@ -237,7 +258,7 @@ static int64_t current_copy_end_ms(const struct volume_edit *edit, const Model__
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     bool may_be_successor = is_untracked(edit->cache, copy) && !backup_from_other_node(edit->cache, record, copy, created_ms(copy));
-    if (may_be_successor || has_failed_over_to(edit->cache, copy))
+    if (may_be_successor || was_activated(edit->cache, copy, outcome))
       return below_untracked_ms(record, edit->now_ms);
   }
   return edit->now_ms;
@@ -246,21 +267,21 @@ static int64_t current_copy_end_ms(const struct volume_edit *edit, const Model__
 static int64_t data_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                            const struct volume_outcome *outcome) {
   if (is_untracked(edit->cache, copy))
-    return untracked_copy_end_ms(edit, record, copy);
+    return untracked_copy_end_ms(edit, record, copy, outcome);
   if (copy->role == ROLE(CURRENT))
-    return current_copy_end_ms(edit, record);
+    return current_copy_end_ms(edit, record, outcome);
   if (was_activated(edit->cache, copy, outcome))
-    return edit->now_ms;
+    return activated_copy_end_ms(edit, record);
   if (copy->role == ROLE(OLD))
     return copy->since_ms;
 
   int64_t spare_ms = copy->role == ROLE(SPARE);
-  if (is_replica(copy) && has_created_newer_backup(copy, outcome))
+  if (is_sync_copy(copy) && has_created_newer_backup(copy, outcome))
     return below_untracked_ms(record, edit->now_ms) - spare_ms;
 
   /* Syncs that worked have continued after the state was saved. */
-  if (is_replica(copy) && record->standby && !record->standby->failures)
-    return current_copy_end_ms(edit, record) - 1 - spare_ms;
+  if (is_sync_copy(copy) && record->standby && !record->standby->failures)
+    return current_copy_end_ms(edit, record, outcome) - 1 - spare_ms;
   return copy->moment_ms ? copy->moment_ms : copy->since_ms;
 }
 
@@ -286,7 +307,7 @@ static void retire(struct volume_edit *edit, const Model__VolumeRecord *cached, 
   copy->since_ms = data_end_ms(edit, cached, before, outcome);
 
   /* Each sync swaps the standby and spare copies, so the restored state cannot tell which one is complete. */
-  if (is_replica(before) && !has_failed_over_to(edit->cache, before))
+  if (is_sync_copy(before) && !was_activated(edit->cache, before, outcome))
     api_set_text(&copy->origin, "replicated, possibly incomplete");
 }
 

@@ -462,6 +462,7 @@ static void test_the_user_chooses_between_copies_that_two_nodes_use(void **state
     Model__CopyDoubt doubt;
   } cases[] = {
       {MODEL__COPY_ROLE__COPY_STANDBY, T0, true, MODEL__COPY_DOUBT__DOUBT_UNDATED},           /* after a failover */
+      {MODEL__COPY_ROLE__COPY_NEW, T0, true, MODEL__COPY_DOUBT__DOUBT_UNDATED},               /* after a restore that the state had begun */
       {MODEL__COPY_ROLE__COPY_OLD, T0 + 9 * DAY, true, MODEL__COPY_DOUBT__DOUBT_REACTIVATED}, /* after a restore */
       {MODEL__COPY_ROLE__COPY_OLD, T0 - DAY, false, MODEL__COPY_DOUBT__DOUBT_REACTIVATED},    /* replaced before the state was saved */
   };
@@ -494,22 +495,55 @@ static void test_the_target_of_a_move_is_complete_once_its_node_has_created_a_ba
   world_free(w);
 }
 
-static void test_an_untracked_copy_in_use_ranks_above_a_later_idle_one(void **state) {
-  (void)state;
-  struct world *w = held(true);
-  put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, T0 + 9 * DAY, 0);
-  use_copy_on(w, "n1");
-  use_copy_on(w, "n2");
-
+/* The volume gets a copy that the node reports during the hold. */
+static void put_untracked_copy(struct world *w, const char *node, const char *name) {
   struct storec_txn *txn = storec_txn_new();
   struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
   edit.now_ms = T0 + 9 * DAY;
-  volume_add_copy(&edit, volume_edit_record(&edit, data(w)), "n3", "-2-3-shop.data", MODEL__COPY_ROLE__COPY_OLD, "test");
+  volume_add_copy(&edit, volume_edit_record(&edit, data(w)), node, name, MODEL__COPY_ROLE__COPY_OLD, "test");
   volume_edit_end(&edit);
-  commit(w, txn);
-  put_node(w, "n3", true, "-2-3-shop.data");
 
-  assert_true(date_after_release(w, 2) > date_after_release(w, 3) && date_after_release(w, 3) > date_after_release(w, 1));
+  commit(w, txn);
+  put_node(w, node, true, name);
+}
+
+static void test_an_idle_untracked_copy_ranks_below_the_copies_that_two_nodes_use(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  put_untracked_copy(w, "n1", "-1-2-shop.data");
+  put_untracked_copy(w, "n3", "-2-3-shop.data");
+  use_copy_on(w, "n1");
+  use_copy_on(w, "n2");
+
+  assert_true(date_after_release(w, 2) > date_after_release(w, 1) && date_after_release(w, 1) > date_after_release(w, 3));
+  world_free(w);
+}
+
+static void test_an_untracked_copy_in_use_ranks_above_a_standby_copy_in_use(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  put_standby(w, 0);
+  put_untracked_copy(w, "n3", "-2-3-shop.data");
+  use_copy_on(w, "n1");
+  use_copy_on(w, "n3");
+
+  assert_true(date_after_release(w, 3) > date_after_release(w, 2) && date_after_release(w, 2) > date_after_release(w, 1));
+  world_free(w);
+}
+
+static void test_a_shared_volume_that_the_state_does_not_define_is_kept(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  put_untracked_copy(w, "n1", "shop.data");
+  use_copy_on(w, "n1");
+  use_copy_on(w, "n2");
+  assert_true(volume_hold_outcome(&w->api.cache, data(w)).undecided);
+
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  spec.project = TEXT("shop");
+  spec.name = TEXT("db");
+  put_spec(w, 1, &spec);
+  assert_false(volume_hold_outcome(&w->api.cache, data(w)).undecided);
   world_free(w);
 }
 
@@ -564,7 +598,9 @@ int main(void) {
       cmocka_unit_test(test_the_copy_on_the_node_of_the_newest_backup_ranks_first),
       cmocka_unit_test(test_the_user_chooses_between_copies_that_two_nodes_use),
       cmocka_unit_test(test_the_target_of_a_move_is_complete_once_its_node_has_created_a_backup),
-      cmocka_unit_test(test_an_untracked_copy_in_use_ranks_above_a_later_idle_one),
+      cmocka_unit_test(test_an_idle_untracked_copy_ranks_below_the_copies_that_two_nodes_use),
+      cmocka_unit_test(test_an_untracked_copy_in_use_ranks_above_a_standby_copy_in_use),
+      cmocka_unit_test(test_a_shared_volume_that_the_state_does_not_define_is_kept),
       cmocka_unit_test(test_the_hold_dates_the_state_by_its_own_records),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
