@@ -262,6 +262,10 @@ bool volume_stops_users(const Model__VolumeRecord *record) {
   return volume_replacement(record) && record->operation->phase != MODEL__VOLUME_PHASE__VOLUME_PHASE_FILL;
 }
 
+int64_t volume_old_copy_rank(const Model__VolumeCopy *copy) {
+  return copy->doubt == MODEL__COPY_DOUBT__DOUBT_INCOMPLETE && !copy->moment_ms ? 0 : copy->since_ms;
+}
+
 bool volume_is_superseded(const Model__VolumeRecord *record) {
   return record && record->state == MODEL__VOLUME_STATE__VOLUME_LOST && strcmp(PB_STR(record->reason), VOLUME_REASON_SUPERSEDED) == 0;
 }
@@ -292,6 +296,13 @@ const char *volume_state_name(Model__VolumeState state) {
   return (size_t)state < sizeof names / sizeof *names ? names[state] : "unknown";
 }
 
+static bool has_doubtful_copy(const Model__VolumeRecord *record) {
+  for (size_t i = 0; i < record->n_copies; i++)
+    if (record->copies[i]->doubt != MODEL__COPY_DOUBT__DOUBT_NONE)
+      return true;
+  return false;
+}
+
 void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEXT]) {
   char id[VOLUME_ID_MAX];
   const Model__VolumeOperation *operation = volume_replacement(record);
@@ -311,6 +322,9 @@ void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEX
   else if (volume_standby(record))
     snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): activate its standby copy with `orcactl volume failover %.70s`", id,
              PB_STR(record->reason), id);
+  else if (has_doubtful_copy(record))
+    snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): choose one of the copies or backups that `orcactl status` lists", id,
+             PB_STR(record->reason));
   else
     snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): run `orcactl backup restore ID`, or start empty with `orcactl volume reset %.70s`", id,
              PB_STR(record->reason), id);

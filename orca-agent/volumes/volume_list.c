@@ -9,6 +9,7 @@
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "common/spec/volume_tool_words.h"
+#include "orca-agent/copy_notes/sync_notes.h"
 #include "orca-agent/image_volumes/image_volumes.h"
 #include "orca-agent/volumes/prune_guard.h"
 #include "orca-agent/volumes/volume_copy.h"
@@ -44,6 +45,7 @@ static Model__FoundCopy *read_copy(const struct volume_context *ctx, const json_
   found->volume = xstrdup(id);
   found->made_by = strcmp(node, ctx->agent->core->node) != 0 ? xstrdup(node) : NULL;
   found->has_in_use = found->in_use = agent_core_uses_copy(ctx->agent->core, copy);
+  found->sync = sync_note_read(ctx->agent, copy);
   volume_seed_read_notes(ctx, json_text(volume, "Name"), found);
   return found;
 }
@@ -157,6 +159,8 @@ void volume_list_follow_containers(struct volume_context *ctx) {
     bool used = agent_core_uses_copy(ctx->agent->core, found->name);
     ctx->agent->report.node_dirty |= used != (bool)found->in_use;
     found->has_in_use = found->in_use = used;
+    if (used && found->sync)
+      sync_note_delete(ctx->agent, found->name);
   }
 }
 

@@ -328,17 +328,13 @@ static const char *doubt_text(const Model__VolumeCopy *copy) {
   }
 }
 
-static bool is_last_resort(const Model__VolumeCopy *copy) {
-  return copy->doubt == DOUBT(INCOMPLETE) && !copy->moment_ms;
-}
-
 static struct recovery_option old_copy_option(const Model__VolumeCopy *copy, const char *id) {
   char time[32];
   minute_text(copy->since_ms, time);
 
   char *text = xasprintf(" `orcactl volume revert %s %u` activates the copy on %s, which lacks all data written after %s%s.", id, copy->number,
                          copy->node, time, doubt_text(copy));
-  return (struct recovery_option){is_last_resort(copy) ? 0 : copy->since_ms, text};
+  return (struct recovery_option){volume_old_copy_rank(copy), text};
 }
 
 static struct recovery_option backup_option(const Model__Backup *backup, const char *kind) {

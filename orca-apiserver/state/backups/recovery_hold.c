@@ -1,7 +1,6 @@
 #include "orca-apiserver/state/backups/recovery_hold.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -9,7 +8,6 @@
 #include "common/cleanup.h"
 #include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
-#include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define ROLE(name) MODEL__COPY_ROLE__COPY_##name
@@ -70,61 +68,11 @@ void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct 
 
 /* ---- the outcome for a volume ---- */
 
-/* Whether a reachable node has the copy; the name of another node's copy on the same Docker does not count. */
-static const Model__FoundCopy *living(const struct api_cache *cache, const Model__VolumeCopy *copy) {
-  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(copy->node));
-  return status && !node_is_gone(cache, copy->node) ? node_found_copy(cache, copy->node, copy->name) : NULL;
-}
-
-/* Returns whether the copy belongs to a snapshot, which is never a candidate for the active copy. */
-static bool is_snapshot(const Model__VolumeCopy *copy) {
-  return copy->role == ROLE(SNAPSHOT) || volume_copy_has_snapshot_name(PB_STR(copy->name));
-}
-
-static bool is_candidate(const struct api_cache *cache, const Model__VolumeCopy *copy) {
-  return !copy->content_only && !is_snapshot(copy) && living(cache, copy);
-}
-
-static bool is_in_use(const struct api_cache *cache, const Model__VolumeCopy *copy) {
-  return is_candidate(cache, copy) && living(cache, copy)->in_use;
-}
-
-/* Replication updates a member's outdated copy, and nodes do not list a driver's storage. */
-static bool can_be_superseded(const Model__VolumeRecord *record) {
-  return !record->member && record->storage == MODEL__VOLUME_STORAGE__STORAGE_DOCKER;
-}
-
-static bool is_found_during_hold(const struct api_cache *cache, const Model__VolumeCopy *copy) {
-  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
-  return state && copy->since_ms >= state->held_ms;
-}
-
-/* Returns the volume's newest backup if another node than the copy's created it after the state was saved and after since_ms: the volume was moved or
- * restored there. Without node_started_ms, a backup may name the node that found it. */
-static const Model__Backup *backup_from_other_node(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
-                                                   int64_t since_ms) {
-  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
-  if (!state || !can_be_superseded(record))
-    return NULL;
-
-  struct api_records all = api_records_of_project(cache, API_BACKUPS, record->project);
-  const Model__Backup *newest = NULL;
-  for (const Model__Backup *b; (b = api_next(&all));)
-    if (backup_is_restorable(b) && backup_has_volume(cache, b, record->name, PB_STR(record->slot)) && backup_is_newer(b, newest))
-      newest = b;
-
-  if (!newest || !newest->found || !newest->node_started_ms)
-    return NULL;
-
-  bool is_later = newest->requested_ms > MAX(since_ms, state->saved_ms);
-  return is_later && strcmp(PB_STR(newest->node), PB_STR(copy->node)) != 0 ? newest : NULL;
-}
-
 /* Returns whether the copy may have come into use after the state was saved. Only the loss of the recorded copy's node outweighs a copy that was
  * old then. */
 static bool may_be_newer(const struct api_cache *cache, const Model__VolumeCopy *copy, const Model__VolumeCopy *current) {
   bool home_answers = current && !node_is_gone(cache, current->node);
-  return home_answers || copy->role == ROLE(NEW) || is_found_during_hold(cache, copy);
+  return home_answers || copy->role == ROLE(NEW) || copy_is_untracked(cache, copy);
 }
 
 /* The state cannot tell that a volume deployed after it is shared. Copies with different data have different names. */
@@ -134,12 +82,22 @@ static bool may_be_shared(const struct api_cache *cache, const Model__VolumeReco
 
 /* Returns a node other than the copy's that uses its own copy of the volume, or NULL. One of the two has missed a failover, restore or revert. */
 static const char *other_user_node(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
-  for (size_t i = 0; can_be_superseded(record) && i < record->n_copies; i++) {
+  for (size_t i = 0; volume_can_be_superseded(record) && i < record->n_copies; i++) {
     const Model__VolumeCopy *other = record->copies[i];
-    if (is_in_use(cache, other) && strcmp(other->node, copy->node) != 0 && !may_be_shared(cache, record, copy, other))
+    if (copy_is_in_use(cache, other) && strcmp(other->node, copy->node) != 0 && !may_be_shared(cache, record, copy, other))
       return other->node;
   }
   return NULL;
+}
+
+/* A node that was powered off restarts its containers on a copy that has been replaced. */
+static struct volume_use_trace superseding_trace(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  bool is_untracked = copy_is_untracked(cache, copy);
+  struct volume_use_trace trace = volume_trace_elsewhere(cache, record, copy, is_untracked ? copy_created_ms(copy) : copy->since_ms);
+
+  /* A failover or move may have followed the last backup. It would have started a new sync at once. */
+  bool was_active = copy->role == ROLE(CURRENT) || (copy->role == ROLE(OLD) && !is_untracked);
+  return trace.backup && !was_active ? (struct volume_use_trace){0} : trace;
 }
 
 /* Prefers the copy that a container uses. The user must choose if several nodes use a copy, or if none does and several copies may be the newest. */
@@ -148,25 +106,23 @@ static struct volume_outcome choose_copy(const struct api_cache *cache, const Mo
 
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
-    if (!is_candidate(cache, copy))
+    if (!copy_is_candidate(cache, copy))
       continue;
 
-    if (is_in_use(cache, copy) && (!used || copy == current))
+    if (copy_is_in_use(cache, copy) && (!used || copy == current))
       used = copy;
     if (copy != current && may_be_newer(cache, copy, current))
       rival = copy;
   }
 
   const Model__VolumeCopy *best = used ? used : current;
-  if (!best || !living(cache, best))
+  if (!best || !copy_reported(cache, best))
     return (struct volume_outcome){.node = rival ? rival->node : NULL, .undecided = rival != NULL};
 
-  /* A node that was powered off restarts its containers on a copy that has been replaced. A standby copy in use shows a failover. */
-  bool was_active = best->role == ROLE(CURRENT) || best->role == ROLE(OLD);
-  const Model__Backup *newer = was_active ? backup_from_other_node(cache, record, best, best->since_ms) : NULL;
+  struct volume_use_trace later = superseding_trace(cache, record, best);
   const char *also_used_on = other_user_node(cache, record, best);
-  if (newer || also_used_on || (rival && !used))
-    return (struct volume_outcome){.node = best->node, .undecided = true, .newer_backup = newer, .also_used_on = also_used_on};
+  if (later.node || also_used_on || (rival && !used))
+    return (struct volume_outcome){.node = best->node, .undecided = true, .later_use = later, .also_used_on = also_used_on};
   return (struct volume_outcome){.node = best->node, .copy = best};
 }
 
@@ -188,21 +144,11 @@ struct volume_outcome volume_hold_outcome(const struct api_cache *cache, const M
 /* `status` and `volume revert` rank copies and backups by date. A copy gets the latest time at which its data can end. Differences of a few
  * milliseconds order the copies that have the same limit. */
 
-static bool is_untracked(const struct api_cache *cache, const Model__VolumeCopy *copy) {
-  return copy->role == ROLE(OLD) && !is_snapshot(copy) && is_found_during_hold(cache, copy);
-}
-
-/* Returns the time in the name that volume_add_copy() gives a copy, or 0 for a volume's first copy. */
-static int64_t created_ms(const Model__VolumeCopy *copy) {
-  const char *name = PB_STR(copy->name);
-  return *name == '-' ? strtoll(name + 1, NULL, 16) : 0;
-}
-
 /* Orders untracked copies. An idle one may be the target of a later sync. */
 static bool ranks_above(const struct api_cache *cache, const Model__VolumeCopy *copy, const Model__VolumeCopy *other) {
-  if (is_in_use(cache, copy) != is_in_use(cache, other))
-    return is_in_use(cache, copy);
-  return created_ms(copy) > created_ms(other);
+  if (copy_is_in_use(cache, copy) != copy_is_in_use(cache, other))
+    return copy_is_in_use(cache, copy);
+  return copy_created_ms(copy) > copy_created_ms(other);
 }
 
 static int64_t below_untracked_ms(const Model__VolumeRecord *record, int64_t limit_ms) {
@@ -211,13 +157,13 @@ static int64_t below_untracked_ms(const Model__VolumeRecord *record, int64_t lim
 
 static int64_t untracked_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                                      const struct volume_outcome *outcome) {
-  const Model__Backup *later = backup_from_other_node(edit->cache, record, copy, created_ms(copy));
-  int64_t end_ms = (later ? later->requested_ms : edit->now_ms) - 1;
+  struct volume_use_trace later = volume_trace_elsewhere(edit->cache, record, copy, copy_created_ms(copy));
+  int64_t end_ms = (later.node ? later.ms : edit->now_ms) - 1;
 
   for (size_t i = 0; i < record->n_copies; i++)
-    end_ms -= is_untracked(edit->cache, record->copies[i]) && ranks_above(edit->cache, record->copies[i], copy);
+    end_ms -= copy_is_untracked(edit->cache, record->copies[i]) && ranks_above(edit->cache, record->copies[i], copy);
 
-  bool ranks_below_all_in_use = outcome->also_used_on && !is_in_use(edit->cache, copy);
+  bool ranks_below_all_in_use = outcome->also_used_on && !copy_is_in_use(edit->cache, copy);
   return ranks_below_all_in_use ? below_untracked_ms(record, end_ms) : end_ms;
 }
 
@@ -225,25 +171,29 @@ static bool is_sync_copy(const Model__VolumeCopy *copy) {
   return copy->role == ROLE(STANDBY) || copy->role == ROLE(SPARE);
 }
 
-/* After a revert, move or failover, the node of the activated copy creates the backups. */
-static bool has_created_newer_backup(const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
-  return outcome->newer_backup && strcmp(PB_STR(outcome->newer_backup->node), PB_STR(copy->node)) == 0;
+/* After a revert, move or failover, backups and syncs come from the node of the activated copy. */
+static bool is_on_later_node(const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
+  return outcome->later_use.node && strcmp(outcome->later_use.node, PB_STR(copy->node)) == 0;
 }
 
 /* Returns whether a copy that is inactive in the restored state has evidently been activated since. */
 static bool was_activated(const struct api_cache *cache, const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
-  if (copy->role == ROLE(CURRENT) || !is_in_use(cache, copy))
+  if (copy->role == ROLE(CURRENT) || !copy_is_in_use(cache, copy))
     return false;
 
   /* Beside the active copy, a new one is used only by the loader of an unfinished restore. */
   bool has_replaced_active = copy->role == ROLE(NEW) && outcome->also_used_on;
-  return is_sync_copy(copy) || has_replaced_active || has_created_newer_backup(copy, outcome);
+  return is_sync_copy(copy) || has_replaced_active || is_on_later_node(copy, outcome);
 }
 
-/* An untracked copy in use was activated even later. */
-static int64_t activated_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record) {
+/* An untracked copy in use, or one that was synced from elsewhere, was activated even later. */
+static int64_t activated_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  struct volume_use_trace later = superseding_trace(edit->cache, record, copy);
+  if (later.node && !later.backup)
+    return later.ms - 1;
+
   for (size_t i = 0; i < record->n_copies; i++)
-    if (is_untracked(edit->cache, record->copies[i]) && is_in_use(edit->cache, record->copies[i]))
+    if (copy_is_untracked(edit->cache, record->copies[i]) && copy_is_in_use(edit->cache, record->copies[i]))
       return below_untracked_ms(record, edit->now_ms) + 1;
   return edit->now_ms;
 }
@@ -251,13 +201,13 @@ static int64_t activated_copy_end_ms(const struct volume_edit *edit, const Model
 /* The recorded copy ranks below what has probably replaced it. */
 static int64_t current_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const struct volume_outcome *outcome) {
   const Model__VolumeCopy *current = volume_current(record);
-  const Model__Backup *later = current ? backup_from_other_node(edit->cache, record, current, current->since_ms) : NULL;
-  if (later)
-    return below_untracked_ms(record, later->requested_ms);
+  struct volume_use_trace later = current ? superseding_trace(edit->cache, record, current) : (struct volume_use_trace){0};
+  if (later.node)
+    return below_untracked_ms(record, later.ms);
 
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
-    bool may_be_successor = is_untracked(edit->cache, copy) && !backup_from_other_node(edit->cache, record, copy, created_ms(copy));
+    bool may_be_successor = copy_is_untracked(edit->cache, copy) && !volume_trace_elsewhere(edit->cache, record, copy, copy_created_ms(copy)).node;
     if (may_be_successor || was_activated(edit->cache, copy, outcome))
       return below_untracked_ms(record, edit->now_ms);
   }
@@ -266,17 +216,20 @@ static int64_t current_copy_end_ms(const struct volume_edit *edit, const Model__
 
 static int64_t data_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                            const struct volume_outcome *outcome) {
-  if (is_untracked(edit->cache, copy))
+  const Model__CopySync *sync = copy_last_sync(edit->cache, copy);
+  if (sync)
+    return MIN(sync->ms, edit->now_ms);
+  if (copy_is_untracked(edit->cache, copy))
     return untracked_copy_end_ms(edit, record, copy, outcome);
   if (copy->role == ROLE(CURRENT))
     return current_copy_end_ms(edit, record, outcome);
   if (was_activated(edit->cache, copy, outcome))
-    return activated_copy_end_ms(edit, record);
+    return activated_copy_end_ms(edit, record, copy);
   if (copy->role == ROLE(OLD))
     return copy->since_ms;
 
   int64_t spare_ms = copy->role == ROLE(SPARE);
-  if (is_sync_copy(copy) && has_created_newer_backup(copy, outcome))
+  if (is_sync_copy(copy) && is_on_later_node(copy, outcome))
     return below_untracked_ms(record, edit->now_ms) - spare_ms;
 
   /* Syncs that worked have continued after the state was saved. */
@@ -288,6 +241,9 @@ static int64_t data_end_ms(const struct volume_edit *edit, const Model__VolumeRe
 /* ---- the end of the hold ---- */
 
 static Model__CopyDoubt doubt_about(const struct api_cache *cache, const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
+  const Model__CopySync *sync = copy_last_sync(cache, copy);
+  if (sync)
+    return sync->complete ? DOUBT(NONE) : DOUBT(INCOMPLETE);
   if (copy->role == ROLE(CURRENT) || was_activated(cache, copy, outcome))
     return DOUBT(UNDATED);
   if (copy->role != ROLE(OLD))
@@ -306,9 +262,14 @@ static void retire(struct volume_edit *edit, const Model__VolumeRecord *cached, 
   PB_SET(copy, doubt, doubt_about(edit->cache, before, outcome));
   copy->since_ms = data_end_ms(edit, cached, before, outcome);
 
-  /* Each sync swaps the standby and spare copies, so the restored state cannot tell which one is complete. */
-  if (is_sync_copy(before) && !was_activated(edit->cache, before, outcome))
-    api_set_text(&copy->origin, "replicated, possibly incomplete");
+  /* Each sync swaps the standby and spare copies, so only their node can tell which one is complete. */
+  const Model__CopySync *sync = copy_last_sync(edit->cache, before);
+  if (sync) {
+    copy->has_moment_ms = sync->complete;
+    copy->moment_ms = sync->complete ? copy->since_ms : 0;
+  }
+  if (sync || is_sync_copy(before))
+    api_set_text(&copy->origin, copy->doubt == DOUBT(INCOMPLETE) ? "replicated, possibly incomplete" : "replicated");
 }
 
 static bool has_pending_work(const Model__VolumeRecord *record) {
@@ -341,7 +302,7 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
   bool has_candidates = false;
   for (size_t i = 0; i < cached->n_copies; i++) {
     const Model__VolumeCopy *copy = cached->copies[i];
-    if (is_snapshot(copy))
+    if (copy_is_snapshot(copy))
       continue;
 
     has_candidates = true;
@@ -350,7 +311,7 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
   }
 
   if (outcome.undecided) {
-    bool is_superseded = outcome.newer_backup || outcome.also_used_on;
+    bool is_superseded = outcome.later_use.node || outcome.also_used_on;
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, is_superseded ? VOLUME_REASON_SUPERSEDED : REASON_UNDECIDED);
   } else if (replaces_current) {
     volume_set_role(edit, record, outcome.copy->number, ROLE(CURRENT), false);

@@ -3,6 +3,7 @@
 #ifndef ORCA_APISERVER_BACKUP_RECOVERY_HOLD_H
 #define ORCA_APISERVER_BACKUP_RECOVERY_HOLD_H
 
+#include "orca-apiserver/state/backups/copy_evidence.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 
 /* See cluster_is_held(). */
@@ -13,7 +14,7 @@ struct volume_outcome {
   const char *node;                  /* that has a copy to keep; NULL: no reachable node has one */
   const Model__VolumeCopy *copy;     /* that is active afterwards; NULL: none, or storage that nodes do not list */
   bool undecided;                    /* the user must choose the data, so no copy is active and nothing is restored */
-  const Model__Backup *newer_backup; /* a cause of `undecided`: another node created it after the state was saved */
+  struct volume_use_trace later_use; /* a cause of `undecided`: another node had the volume after the state was saved */
   const char *also_used_on;          /* a cause of `undecided`: this second node uses another copy */
 };
 struct volume_outcome volume_hold_outcome(const struct api_cache *cache, const Model__VolumeRecord *record);

@@ -326,7 +326,7 @@ void volume_each_task(const struct api_cache *cache, const Model__VolumeRecord *
 struct collected {
   const char *node;
   Node__VolumeTasks *tasks;
-  size_t size, adopted_size;
+  size_t size, adopted_size, synced_size;
 };
 
 static void collect(void *arg, const char *node, const Node__VolumeTask *task) {
@@ -349,12 +349,30 @@ static void collect_adopted(struct collected *c, const Model__VolumeRecord *reco
   }
 }
 
+static void collect_synced(struct collected *c, const Model__VolumeRecord *record) {
+  for (size_t i = 0; record->standby && i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    bool is_complete = copy->role == MODEL__COPY_ROLE__COPY_STANDBY;
+    bool is_being_written = copy->role == MODEL__COPY_ROLE__COPY_SPARE && record->standby->pass;
+    if ((!is_complete && !is_being_written) || strcmp(PB_STR(copy->node), c->node) != 0 || !*volume_home(record))
+      continue;
+
+    Node__SyncedCopy *synced = ARRAY_PUSH(c->tasks->synced, c->tasks->n_synced, c->synced_size) = pb_new(&node__synced_copy__descriptor);
+    synced->copy = xstrdup(copy->name);
+    synced->sync = pb_new(&model__copy_sync__descriptor);
+    synced->sync->source = xstrdup(volume_home(record));
+    PB_SET(synced->sync, ms, is_complete ? copy->moment_ms : record->standby->begun_ms);
+    PB_SET(synced->sync, complete, is_complete);
+  }
+}
+
 Node__VolumeTasks *volume_tasks_of_node(const struct api_cache *cache, const char *node) {
   struct collected c = {.node = node, .tasks = pb_new(&node__volume_tasks__descriptor)};
   struct api_records all = api_records_with_sandboxes(cache, API_VOLUMES);
   for (const Model__VolumeRecord *record; (record = api_next(&all));) {
     volume_each_task(cache, record, collect, &c);
     collect_adopted(&c, record);
+    collect_synced(&c, record);
   }
   return c.tasks;
 }

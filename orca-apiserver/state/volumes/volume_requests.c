@@ -379,7 +379,7 @@ static const Model__VolumeCopy *newest_old_copy(const Model__VolumeRecord *recor
   for (size_t i = 0; record && i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     if (copy->role == MODEL__COPY_ROLE__COPY_OLD && (!replaced_by || strcmp(PB_STR(copy->replaced_by), replaced_by) == 0) &&
-        (!newest || copy->since_ms >= newest->since_ms))
+        (!newest || volume_old_copy_rank(copy) >= volume_old_copy_rank(newest)))
       newest = copy;
   }
   return newest;

@@ -352,6 +352,51 @@ def test_a_recovery_stops_an_instance_that_missed_the_replacement_of_its_volume(
         expect_newer_data_after_first_advice(c)
 
 
+def docker_name(c, role):
+    return next(copy["docker_name"] for copy in inspect(c)["copies"] if copy["role"] == role)
+
+
+def wait_for_syncs(c, node, count):
+    times = set()
+
+    def has_synced():
+        standby = inspect(c)["standby"]
+        if standby["node"] == node:
+            times.add((standby["time"], docker_name(c, "standby")))
+        return len(times) >= count
+    wait_for(has_synced, 90, every=0.1, message=f"{count} syncs to {node}")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
+def test_a_recovery_recommends_the_last_sync_after_a_failover_that_the_state_lacks():
+    with Cluster() as c:
+        n2, n3 = c.join("n2"), c.join("n3")
+        deploy_on(c, "n2", service(more='volumes = [{ source = "data", target = "/data", replicate = "1s" }]'))
+        write(c, "earlier")
+        c.api("POST", "/api/v1/cluster/nodes/n1/drain")
+        wait_for_syncs(c, "n3", 2)
+        c.api("POST", "/api/v1/cluster/nodes/n1/undrain")
+        store_snapshot(c, "save")
+
+        with n2.frozen("agent", "proxy"):
+            wait_for(lambda: n2.state() == "unreachable", 60, message="n2 is gone")
+            c.ctl("volume", "failover", "shop/data", "--yes")
+            runs_on(c, "n3")
+            write(c, "newer")
+            wait_for_syncs(c, "n1", 3)
+            n3.cut_power()
+            wait_for(lambda: n3.state() == "unreachable", 60, message="n3 is gone")
+            last_sync = docker_name(c, "standby")
+            restore_state(c)
+
+        wait_for(lambda: not recovery(c)["waits_for"] and recovery(c)["silent_nodes"] == ["n3"], 150, every=0.5, message="n2 is back")
+        assert "n3 has since synced a standby copy" in expect_failed_recovery(c, outdated_on="n2")
+        expect_newer_data_after_first_advice(c)
+        assert docker_name(c, "current") == last_sync
+        wait_for(lambda: not list(c.run.glob("**/standby-syncs/*" + last_sync.split("-", 2)[2])), message="the active copy has no note")
+
+
 @pytest.mark.long
 @pytest.mark.timeout(600)
 def test_a_recovery_waits_for_the_volumes_of_a_node_that_connects_late(cluster):

@@ -374,7 +374,7 @@ static void test_only_the_newest_backup_from_another_node_supersedes_a_copy(void
   (void)state;
   struct world *w = held(true);
   put_found_backup(w, 5, "n1");
-  assert_ptr_equal(volume_hold_outcome(&w->api.cache, data(w)).newer_backup, backup_number(w, 5));
+  assert_ptr_equal(volume_hold_outcome(&w->api.cache, data(w)).later_use.backup, backup_number(w, 5));
 
   put_found_backup(w, 6, "n2");
   assert_false(volume_hold_outcome(&w->api.cache, data(w)).undecided);
@@ -547,6 +547,70 @@ static void test_a_shared_volume_that_the_state_does_not_define_is_kept(void **s
   world_free(w);
 }
 
+static void report_sync(struct world *w, const char *node, const char *source, int64_t ms, bool complete) {
+  AUTO_PB Model__NodeStatus *status = (void *)pb_clone(&api_cache_node_status(&w->api.cache, node)->base);
+  AUTO_FREE char *key = xasprintf(KEY_NODE_STATUS "%s", node);
+
+  Model__CopySync *sync = status->storage->copies[0]->sync = pb_new(&model__copy_sync__descriptor);
+  sync->source = xstrdup(source);
+  PB_SET(sync, ms, ms);
+  PB_SET(sync, complete, complete);
+  put(w, key, &status->base);
+}
+
+static int64_t rank_after_release(struct world *w, uint32_t copy) {
+  date_after_release(w, copy);
+  return volume_old_copy_rank(volume_copy(data(w), copy));
+}
+
+static void test_only_a_sync_from_another_node_supersedes_the_copy_in_use(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  put_standby(w, 0);
+  use_copy_on(w, "n2");
+  report_sync(w, "n1", "n2", T0 + 5 * DAY, true);
+  assert_false(volume_hold_outcome(&w->api.cache, data(w)).undecided);
+
+  put_untracked_copy(w, "n3", "-2-3-shop.data");
+  report_sync(w, "n3", "n4", T0 + 6 * DAY, false);
+  assert_string_equal(volume_hold_outcome(&w->api.cache, data(w)).later_use.node, "n4");
+  assert_int_equal(rank_after_release(w, 3), 0);
+  assert_true(volume_is_superseded(data(w)));
+  world_free(w);
+}
+
+static void test_a_complete_sync_ranks_above_an_older_backup_and_the_replaced_copy(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  use_copy_on(w, "n2");
+  put_found_backup(w, 5, "n4");
+  put_untracked_copy(w, "n1", "-1-2-shop.data");
+  report_sync(w, "n1", "n4", T0 + 6 * DAY, true);
+  put_untracked_copy(w, "n3", "-2-3-shop.data");
+  report_sync(w, "n3", "n4", T0 + 7 * DAY, false);
+
+  assert_int_equal(rank_after_release(w, 2), T0 + 6 * DAY);
+  assert_int_equal(volume_copy(data(w), 2)->doubt, MODEL__COPY_DOUBT__DOUBT_NONE);
+  assert_true(rank_after_release(w, 1) < T0 + 6 * DAY);
+  assert_int_equal(rank_after_release(w, 3), 0);
+  world_free(w);
+}
+
+static void test_a_sync_from_before_a_restore_does_not_supersede_the_restored_copy(void **state) {
+  (void)state;
+  for (int64_t created_ms = T0 + 4 * DAY; created_ms <= T0 + 6 * DAY; created_ms += 2 * DAY) {
+    struct world *w = held(false);
+    AUTO_FREE char *name = xasprintf("-%" PRIx64 "-3-shop.data", (uint64_t)created_ms);
+    put_standby(w, 0);
+    report_sync(w, "n1", "n2", T0 + 5 * DAY, true);
+    put_untracked_copy(w, "n3", name);
+    use_copy_on(w, "n3");
+
+    assert_int_equal(volume_hold_outcome(&w->api.cache, data(w)).undecided, created_ms < T0 + 5 * DAY);
+    world_free(w);
+  }
+}
+
 static void test_the_hold_dates_the_state_by_its_own_records(void **state) {
   (void)state;
   for (int64_t event_ms = T0 - HOUR; event_ms <= T0 + HOUR; event_ms += 2 * HOUR) {
@@ -601,6 +665,9 @@ int main(void) {
       cmocka_unit_test(test_an_idle_untracked_copy_ranks_below_the_copies_that_two_nodes_use),
       cmocka_unit_test(test_an_untracked_copy_in_use_ranks_above_a_standby_copy_in_use),
       cmocka_unit_test(test_a_shared_volume_that_the_state_does_not_define_is_kept),
+      cmocka_unit_test(test_only_a_sync_from_another_node_supersedes_the_copy_in_use),
+      cmocka_unit_test(test_a_complete_sync_ranks_above_an_older_backup_and_the_replaced_copy),
+      cmocka_unit_test(test_a_sync_from_before_a_restore_does_not_supersede_the_restored_copy),
       cmocka_unit_test(test_the_hold_dates_the_state_by_its_own_records),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,94 @@
+#include "orca-apiserver/state/backups/copy_evidence.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "common/bus/pb.h"
+#include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/volumes/volume_adoption.h"
+#include "orca-apiserver/state/wanted_replicas.h"
+
+/* ---- copies ---- */
+
+const Model__FoundCopy *copy_reported(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(copy->node));
+  return status && !node_is_gone(cache, copy->node) ? node_found_copy(cache, copy->node, copy->name) : NULL;
+}
+
+bool copy_is_snapshot(const Model__VolumeCopy *copy) {
+  return copy->role == MODEL__COPY_ROLE__COPY_SNAPSHOT || volume_copy_has_snapshot_name(PB_STR(copy->name));
+}
+
+bool copy_is_candidate(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  return !copy->content_only && !copy_is_snapshot(copy) && copy_reported(cache, copy);
+}
+
+bool copy_is_in_use(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  return copy_is_candidate(cache, copy) && copy_reported(cache, copy)->in_use;
+}
+
+bool copy_is_untracked(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
+  return copy->role == MODEL__COPY_ROLE__COPY_OLD && !copy_is_snapshot(copy) && state && copy->since_ms >= state->held_ms;
+}
+
+int64_t copy_created_ms(const Model__VolumeCopy *copy) {
+  const char *name = PB_STR(copy->name);
+  return *name == '-' ? strtoll(name + 1, NULL, 16) : 0;
+}
+
+const Model__CopySync *copy_last_sync(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  const Model__FoundCopy *found = copy_reported(cache, copy);
+  return found && !found->in_use && found->sync && found->sync->ms > 0 ? found->sync : NULL;
+}
+
+/* ---- traces ---- */
+
+bool volume_can_be_superseded(const Model__VolumeRecord *record) {
+  return !record->member && record->storage == MODEL__VOLUME_STORAGE__STORAGE_DOCKER;
+}
+
+/* Without node_started_ms, a backup may name the node that found it. */
+static struct volume_use_trace newest_backup(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  struct api_records all = api_records_of_project(cache, API_BACKUPS, record->project);
+  const Model__Backup *newest = NULL;
+  for (const Model__Backup *b; (b = api_next(&all));)
+    if (backup_is_restorable(b) && backup_has_volume(cache, b, record->name, PB_STR(record->slot)) && backup_is_newer(b, newest))
+      newest = b;
+
+  if (!newest || !newest->found || !newest->node_started_ms)
+    return (struct volume_use_trace){0};
+  return (struct volume_use_trace){PB_STR(newest->node), newest->requested_ms, newest};
+}
+
+static struct volume_use_trace newest_trace(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  struct volume_use_trace newest = newest_backup(cache, record);
+
+  for (size_t i = 0; i < record->n_copies; i++) {
+    const Model__CopySync *sync = copy_last_sync(cache, record->copies[i]);
+    if (sync && sync->ms > newest.ms)
+      newest = (struct volume_use_trace){PB_STR(sync->source), sync->ms, NULL};
+  }
+  return newest;
+}
+
+struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
+                                               int64_t since_ms) {
+  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
+  if (!state || !volume_can_be_superseded(record))
+    return (struct volume_use_trace){0};
+
+  struct volume_use_trace newest = newest_trace(cache, record);
+  int64_t after_ms = MAX(since_ms, state->saved_ms);
+  if (!newest.node || newest.ms <= after_ms || strcmp(newest.node, PB_STR(copy->node)) == 0)
+    return (struct volume_use_trace){0};
+
+  /* The newest sync may be incomplete, so the copy must also rank below the one before it. */
+  for (size_t i = 0; i < record->n_copies; i++) {
+    const Model__CopySync *sync = copy_last_sync(cache, record->copies[i]);
+    if (sync && sync->ms > after_ms && strcmp(PB_STR(sync->source), newest.node) == 0)
+      newest.ms = MIN(newest.ms, sync->ms);
+  }
+  return newest;
+}

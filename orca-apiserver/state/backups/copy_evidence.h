@@ -1,0 +1,37 @@
+/* What nodes and backups reveal about a volume's copies while the cluster is held. Pointers are borrowed from the cache. Threads: pure functions. */
+#ifndef ORCA_APISERVER_BACKUP_COPY_EVIDENCE_H
+#define ORCA_APISERVER_BACKUP_COPY_EVIDENCE_H
+
+#include "orca-apiserver/state/volumes/volume_lookup.h"
+
+/* Returns the copy as its node reports it, or NULL if that node is unreachable or lacks it. */
+const Model__FoundCopy *copy_reported(const struct api_cache *cache, const Model__VolumeCopy *copy);
+
+/* Returns whether the copy belongs to a snapshot, which never becomes the active copy. */
+bool copy_is_snapshot(const Model__VolumeCopy *copy);
+bool copy_is_candidate(const struct api_cache *cache, const Model__VolumeCopy *copy); /* for the active copy */
+bool copy_is_in_use(const struct api_cache *cache, const Model__VolumeCopy *copy);
+bool copy_is_untracked(const struct api_cache *cache, const Model__VolumeCopy *copy); /* the restored state lacked it */
+
+/* Returns the time in the name that volume_add_copy() gives a copy, or 0 for a volume's first copy. */
+int64_t copy_created_ms(const Model__VolumeCopy *copy);
+
+/* Returns the standby sync that last wrote to the copy, or NULL if its node has no note of one. */
+const Model__CopySync *copy_last_sync(const struct api_cache *cache, const Model__VolumeCopy *copy);
+
+/* Replication updates a member's outdated copy, and nodes do not list a driver's storage. */
+bool volume_can_be_superseded(const Model__VolumeRecord *record);
+
+/* A backup or a standby sync shows which node had the active copy at that time. */
+struct volume_use_trace {
+  const char *node; /* NULL: there is no trace */
+  int64_t ms;
+  const Model__Backup *backup; /* NULL: it is a sync */
+};
+
+/* Returns the volume's newest trace if it is from another node than the copy's, and later than both since_ms and the restored state. Its
+ * time is that of the node's earliest such sync, if there is one. */
+struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
+                                               int64_t since_ms);
+
+#endif
