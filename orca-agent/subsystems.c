@@ -32,10 +32,12 @@
 #include "orca-agent/node/node_status.h"
 #include "orca-agent/node/packages.h"
 #include "orca-agent/node/usage.h"
+#include "orca-agent/standby/sync_notes.h"
 #include "orca-agent/trash.h"
 #include "orca-agent/volumes/prune_guard.h"
 #include "orca-agent/volumes/seed_sync.h"
 #include "orca-agent/volumes/seed_upload.h"
+#include "orca-agent/volumes/volume_hold.h"
 #include "orca-agent/volumes/volume_list.h"
 #include "orca-agent/volumes/volume_pause.h"
 #include "orca-agent/volumes/volume_sizes.h"
@@ -214,10 +216,15 @@ static void on_pauses_changed(void *arg) {
   keeper_flush(all->keeper);
 }
 
+static void on_sync_notes_saved(void *volumes) {
+  volume_holds_follow(volumes);
+}
+
 static int open_volumes(struct subsystems *all, struct err *err) {
   (void)err;
   volume_list_open(&all->volumes);
   volume_tasks_open(&all->volumes);
+  all->volumes.sync_notes = sync_notes_open(all->agent, on_sync_notes_saved, &all->volumes);
   all->volumes.prune_guard = prune_guard_new(&all->volumes);
   all->volumes.image_volumes = image_volumes_open(all->agent, &all->volumes, volume_list_refresh, prune_guard_delete);
   return 0;
@@ -237,6 +244,7 @@ static void close_volumes(struct subsystems *all) {
 }
 
 static void release_volumes(struct subsystems *all) {
+  sync_notes_close(all->volumes.sync_notes);
   volume_sizes_close(&all->volumes);
   volume_tasks_close(&all->volumes);
   volume_list_close(&all->volumes);

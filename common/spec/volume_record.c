@@ -263,7 +263,8 @@ bool volume_stops_users(const Model__VolumeRecord *record) {
 }
 
 int64_t volume_old_copy_rank(const Model__VolumeCopy *copy) {
-  return copy->doubt == MODEL__COPY_DOUBT__DOUBT_INCOMPLETE && !copy->moment_ms ? 0 : copy->since_ms;
+  bool is_last_resort = copy->doubt == MODEL__COPY_DOUBT__DOUBT_INCOMPLETE && !copy->moment_ms;
+  return is_last_resort ? INT64_MIN / 2 + copy->since_ms : copy->since_ms;
 }
 
 bool volume_is_superseded(const Model__VolumeRecord *record) {
@@ -296,9 +297,9 @@ const char *volume_state_name(Model__VolumeState state) {
   return (size_t)state < sizeof names / sizeof *names ? names[state] : "unknown";
 }
 
-static bool has_doubtful_copy(const Model__VolumeRecord *record) {
+static bool has_old_copy(const Model__VolumeRecord *record) {
   for (size_t i = 0; i < record->n_copies; i++)
-    if (record->copies[i]->doubt != MODEL__COPY_DOUBT__DOUBT_NONE)
+    if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_OLD)
       return true;
   return false;
 }
@@ -322,7 +323,7 @@ void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEX
   else if (volume_standby(record))
     snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): activate its standby copy with `orcactl volume failover %.70s`", id,
              PB_STR(record->reason), id);
-  else if (has_doubtful_copy(record))
+  else if (has_old_copy(record))
     snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): choose one of the copies or backups that `orcactl status` lists", id,
              PB_STR(record->reason));
   else

@@ -62,7 +62,7 @@ const Model__VolumeCopy *volume_spare(const Model__VolumeRecord *record);       
 const char *volume_home(const Model__VolumeRecord *record);                               /* the node of the current copy, or "" */
 const Model__VolumeOperation *volume_replacement(const Model__VolumeRecord *record);      /* its operation, unless that only reads */
 bool volume_stops_users(const Model__VolumeRecord *record);                               /* its operation needs the current copy for itself */
-/* Returns the date by which old copies and backups are recommended. A copy that may never have been completed gets 0. */
+/* Returns the date by which old copies and backups are recommended. It is negative for a copy that may never have been completed. */
 int64_t volume_old_copy_rank(const Model__VolumeCopy *copy);
 /* Whether a recovery found that another node has used the volume. No instance may keep writing to it until the user has chosen its data. */
 bool volume_is_superseded(const Model__VolumeRecord *record);

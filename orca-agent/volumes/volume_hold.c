@@ -15,6 +15,7 @@
 #include "common/spec/volume_record.h"
 #include "common/spec/volume_tool_words.h"
 #include "orca-agent/replies.h"
+#include "orca-agent/standby/sync_notes.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_list.h"
@@ -28,7 +29,7 @@ struct volume_hold {
   struct volume_context *ctx;
   struct bus_call *call; /* NULL: it is over */
   char operation[128], name[AGENT_NAME_MAX], id[AGENT_CONTAINER_ID];
-  bool starting, removing;
+  bool starting, announced, removing;
   struct volume_hold *next;
 };
 
@@ -77,15 +78,38 @@ static void on_cancelled(void *arg) {
   end(hold);
 }
 
+static int permit_writes(const struct volume_hold *hold, struct err *err) {
+  size_t at = 0;
+  for (const Node__VolumeTask *permit; (permit = volume_tasks_next_permit(hold->ctx, hold->operation, &at));)
+    if (permit->kind == NODE__VOLUME_TASK_KIND__TASK_WRITE && sync_notes_permit_write(hold->ctx->sync_notes, permit->copy, err) < 0)
+      return -1;
+  return 0;
+}
+
+/* The master starts to write once it learns that the container runs. May free the hold. */
+static void announce(struct volume_hold *hold) {
+  Node__Done held = NODE__DONE__INIT;
+  struct err err;
+  if (hold->starting || hold->announced || !hold->call)
+    return;
+
+  if (permit_writes(hold, &err) == 0) {
+    hold->announced = true;
+    bus_push(hold->call, NODE_ITEM(HELD, .held = &held)); /* the first item: there is credit */
+  } else if (err.code != ERR_BUSY) {
+    reply_error(&hold->call, ERR_IO, "%s", err.msg);
+    end(hold);
+  }
+}
+
 static void on_started(void *arg, const char *id, const char *error) {
   struct volume_hold *hold = arg;
-  Node__Done held = NODE__DONE__INIT;
   hold->starting = false;
   snprintf(hold->id, sizeof hold->id, "%s", id);
   if (*error)
     reply_error(&hold->call, ERR_IO, "%s", error);
   if (hold->call)
-    bus_push(hold->call, NODE_ITEM(HELD, .held = &held)); /* the first item: there is credit */
+    announce(hold);
   else
     end(hold);
 }
@@ -190,8 +214,11 @@ void volume_holds_follow(struct volume_context *ctx) {
   for (struct volume_hold *hold = ctx->holds, *next; hold; hold = next) {
     size_t at = 0;
     next = hold->next;
-    if (volume_tasks_next_permit(ctx, hold->operation, &at))
+    if (volume_tasks_next_permit(ctx, hold->operation, &at)) {
+      announce(hold);
       continue;
+    }
+
     reply_done(&hold->call);
     end(hold);
   }

@@ -16,7 +16,6 @@
 #include "common/spec/rules/spec_files.h"
 #include "common/spec/seed/seed_manifest.h"
 #include "common/text_elide.h"
-#include "orca-agent/copy_notes/copy_notes.h"
 #include "orca-agent/secrets/secret_user.h"
 #include "orca-agent/tools/tool_answer.h"
 #include "orca-agent/trash.h"
@@ -62,17 +61,31 @@ static void finish(struct seeding *s, enum err_code code, const char *why) {
 #define CONFLICT_NOTES "seed-conflicts"
 #define KEPT_NOTES "seed-kept"
 
+static char *read_note(const struct volume_context *ctx, const char *kind, const char *name) {
+  AUTO_FREE char *path = xasprintf("%s/%s/%s", files_dir(ctx->agent->files), kind, name);
+  char text[300];
+  if (file_read_start(path, text, sizeof text) <= 0)
+    return NULL;
+
+  pb_make_utf8(text);
+  return xstrdup(text);
+}
+
 void volume_seed_read_notes(const struct volume_context *ctx, const char *name, Model__FoundCopy *copy) {
-  copy->seed_conflict = copy_note_read(ctx->agent, CONFLICT_NOTES, name);
-  copy->seed_kept = copy_note_read(ctx->agent, KEPT_NOTES, name);
+  copy->seed_conflict = read_note(ctx, CONFLICT_NOTES, name);
+  copy->seed_kept = read_note(ctx, KEPT_NOTES, name);
 }
 
 /* A NULL text deletes the note. */
 static int set_note(struct volume_context *ctx, const char *kind, const char *name, const char *text, struct err *err) {
-  AUTO_FREE char *before = copy_note_read(ctx->agent, kind, name);
-  if (!before && !text)
-    return 0;
-  if (copy_note_set(ctx->agent, kind, name, text, err) < 0)
+  AUTO_FREE char *directory = xasprintf("%s/%s", files_dir(ctx->agent->files), kind);
+  AUTO_FREE char *path = xasprintf("%s/%s", directory, name);
+
+  if (!text && unlink(path) < 0)
+    return errno == ENOENT ? 0 : err_errno(err, errno, "%s", path);
+  if (text && file_mkdir_p(directory, 0700, err) < 0)
+    return -1;
+  if (text && file_write(path, text, strlen(text), 0600, err) < 0)
     return -1;
 
   volume_list_refresh(ctx);
@@ -91,7 +104,7 @@ static const char *after_prefix(const char *line, const char *prefix) {
 
 /* A git push has no output that could list the files. Restarts do not repeat the event. */
 static void announce_kept(const struct seeding *s, const char *kept) {
-  AUTO_FREE char *announced = copy_note_read(s->ctx->agent, KEPT_NOTES, s->name);
+  AUTO_FREE char *announced = read_note(s->ctx, KEPT_NOTES, s->name);
   AUTO_FREE char *files = xstrdup(kept);
   pb_make_utf8(files);
   if (announced && strcmp(announced, files) == 0)

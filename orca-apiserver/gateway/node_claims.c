@@ -8,6 +8,7 @@
 #include "common/cidr.h"
 #include "common/image_ref.h"
 #include "common/overlay/overlay.h"
+#include "common/spec/spec.h"
 #include "common/spec/volume_record.h"
 
 static const Model__Instance *instance_on(const struct api_cache *cache, const char *node, const char *project, const char *service,
@@ -134,14 +135,26 @@ void node_limit_capacity(Model__NodeStatus *status, const Model__NodeStatus *bef
 
 /* ---- volumes ---- */
 
+#define SYNC_MS_MAX INT64_C(253402300800000) /* the year 10000 */
+
 static int by_copy_name(const void *a, const void *b) {
   return strcmp((*(Model__FoundCopy *const *)a)->name, (*(Model__FoundCopy *const *)b)->name);
+}
+
+static void check_sync(Model__FoundCopy *copy) {
+  const Model__CopySync *sync = copy->sync;
+  if (!sync || (spec_name_valid(PB_STR(sync->source)) && sync->ms > 0 && sync->ms < SYNC_MS_MAX))
+    return;
+
+  pb_free(copy->sync);
+  copy->sync = NULL;
 }
 
 void node_check_volumes(Model__NodeVolumes *storage) {
   size_t kept = 0;
   for (size_t i = 0; storage && i < storage->n_copies; i++) {
     Model__FoundCopy *copy = storage->copies[i];
+    check_sync(copy);
     if (volume_copy_name_valid(PB_STR(copy->name)))
       storage->copies[kept++] = copy;
     else

@@ -40,7 +40,18 @@ int64_t copy_created_ms(const Model__VolumeCopy *copy) {
 
 const Model__CopySync *copy_last_sync(const struct api_cache *cache, const Model__VolumeCopy *copy) {
   const Model__FoundCopy *found = copy_reported(cache, copy);
-  return found && !found->in_use && found->sync && found->sync->ms > 0 ? found->sync : NULL;
+  return found && !found->in_use ? found->sync : NULL;
+}
+
+const Model__CopySync *node_last_complete_sync(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node) {
+  const Model__CopySync *last = NULL;
+
+  for (size_t i = 0; i < record->n_copies; i++) {
+    const Model__CopySync *sync = copy_last_sync(cache, record->copies[i]);
+    if (sync && sync->complete && strcmp(record->copies[i]->node, PB_STR(node)) == 0 && (!last || sync->ms > last->ms))
+      last = sync;
+  }
+  return last;
 }
 
 /* ---- traces ---- */
@@ -62,8 +73,8 @@ static struct volume_use_trace newest_backup(const struct api_cache *cache, cons
   return (struct volume_use_trace){PB_STR(newest->node), newest->requested_ms, newest};
 }
 
-static struct volume_use_trace newest_trace(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  struct volume_use_trace newest = newest_backup(cache, record);
+static struct volume_use_trace newest_sync(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  struct volume_use_trace newest = {0};
 
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__CopySync *sync = copy_last_sync(cache, record->copies[i]);
@@ -73,18 +84,36 @@ static struct volume_use_trace newest_trace(const struct api_cache *cache, const
   return newest;
 }
 
+int64_t volume_last_sync_ms(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  return newest_sync(cache, record).ms;
+}
+
+/* A node that completed a sync was connected, so it has missed no earlier change of the active copy. */
+static int64_t active_since_ms(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  int64_t since_ms = copy_is_untracked(cache, copy) ? copy_created_ms(copy) : copy->since_ms;
+  const Model__CopySync *sync = copy_is_in_use(cache, copy) ? node_last_complete_sync(cache, record, copy->node) : NULL;
+  return sync ? MAX(since_ms, sync->ms) : since_ms;
+}
+
 struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
-                                               int64_t since_ms) {
+                                               enum volume_trace_kinds kinds) {
   const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
   if (!state || !volume_can_be_superseded(record))
     return (struct volume_use_trace){0};
 
-  struct volume_use_trace newest = newest_trace(cache, record);
-  int64_t after_ms = MAX(since_ms, state->saved_ms);
+  struct volume_use_trace backup = newest_backup(cache, record), newest = newest_sync(cache, record);
+  bool backup_counts = backup.node && (kinds == TRACE_ANY || strcmp(backup.node, PB_STR(copy->node)) == 0);
+  if (backup_counts && backup.ms >= newest.ms)
+    newest = backup;
+
+  int64_t after_ms = MAX(active_since_ms(cache, record, copy), state->saved_ms);
   if (!newest.node || newest.ms <= after_ms || strcmp(newest.node, PB_STR(copy->node)) == 0)
     return (struct volume_use_trace){0};
 
-  /* The newest sync may be incomplete, so the copy must also rank below the one before it. */
+  /* The copy must rank below everything that the other node has left. */
+  if (backup.node && backup.ms > after_ms && strcmp(backup.node, newest.node) == 0)
+    newest.ms = MIN(newest.ms, backup.ms);
+
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__CopySync *sync = copy_last_sync(cache, record->copies[i]);
     if (sync && sync->ms > after_ms && strcmp(PB_STR(sync->source), newest.node) == 0)

@@ -19,6 +19,12 @@ int64_t copy_created_ms(const Model__VolumeCopy *copy);
 /* Returns the standby sync that last wrote to the copy, or NULL if its node has no note of one. */
 const Model__CopySync *copy_last_sync(const struct api_cache *cache, const Model__VolumeCopy *copy);
 
+/* Returns the newest complete sync into one of the volume's copies on the node, or NULL. */
+const Model__CopySync *node_last_complete_sync(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node);
+
+/* Returns the time of the volume's newest sync on any node, complete or not, or 0. */
+int64_t volume_last_sync_ms(const struct api_cache *cache, const Model__VolumeRecord *record);
+
 /* Replication updates a member's outdated copy, and nodes do not list a driver's storage. */
 bool volume_can_be_superseded(const Model__VolumeRecord *record);
 
@@ -29,9 +35,11 @@ struct volume_use_trace {
   const Model__Backup *backup; /* NULL: it is a sync */
 };
 
-/* Returns the volume's newest trace if it is from another node than the copy's, and later than both since_ms and the restored state. Its
- * time is that of the node's earliest such sync, if there is one. */
+enum volume_trace_kinds { TRACE_ANY, TRACE_SYNC };
+
+/* Returns the volume's newest trace if it is from another node than the copy's, and later than both the restored state and the copy's earliest
+ * possible activation. Its time is that of the node's earliest such trace. */
 struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
-                                               int64_t since_ms);
+                                               enum volume_trace_kinds kinds);
 
 #endif

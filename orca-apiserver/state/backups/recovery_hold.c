@@ -13,6 +13,7 @@
 #define ROLE(name) MODEL__COPY_ROLE__COPY_##name
 #define DOUBT(name) MODEL__COPY_DOUBT__DOUBT_##name
 #define REASON_UNDECIDED "no copy is in use, and the restored state cannot tell which data is the newest"
+#define ORDER_MARGIN_MS 1000 /* exceeds the differences that order copies */
 
 /* ---- the start of the hold ---- */
 
@@ -75,9 +76,10 @@ static bool may_be_newer(const struct api_cache *cache, const Model__VolumeCopy 
   return home_answers || copy->role == ROLE(NEW) || copy_is_untracked(cache, copy);
 }
 
-/* The state cannot tell that a volume deployed after it is shared. Copies with different data have different names. */
+/* The state cannot tell that a volume deployed after it is shared. */
 static bool may_be_shared(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *a, const Model__VolumeCopy *b) {
-  return strcmp(a->name, b->name) == 0 && !volume_definition(cache, record->project, record->name);
+  bool is_local = copy_reported(cache, a)->local || copy_reported(cache, b)->local;
+  return !is_local && strcmp(a->name, b->name) == 0 && !volume_definition(cache, record->project, record->name);
 }
 
 /* Returns a node other than the copy's that uses its own copy of the volume, or NULL. One of the two has missed a failover, restore or revert. */
@@ -92,12 +94,9 @@ static const char *other_user_node(const struct api_cache *cache, const Model__V
 
 /* A node that was powered off restarts its containers on a copy that has been replaced. */
 static struct volume_use_trace superseding_trace(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
-  bool is_untracked = copy_is_untracked(cache, copy);
-  struct volume_use_trace trace = volume_trace_elsewhere(cache, record, copy, is_untracked ? copy_created_ms(copy) : copy->since_ms);
-
   /* A failover or move may have followed the last backup. It would have started a new sync at once. */
-  bool was_active = copy->role == ROLE(CURRENT) || (copy->role == ROLE(OLD) && !is_untracked);
-  return trace.backup && !was_active ? (struct volume_use_trace){0} : trace;
+  bool was_active = copy->role == ROLE(CURRENT) || (copy->role == ROLE(OLD) && !copy_is_untracked(cache, copy));
+  return volume_trace_elsewhere(cache, record, copy, was_active ? TRACE_ANY : TRACE_SYNC);
 }
 
 /* Prefers the copy that a container uses. The user must choose if several nodes use a copy, or if none does and several copies may be the newest. */
@@ -144,6 +143,13 @@ struct volume_outcome volume_hold_outcome(const struct api_cache *cache, const M
 /* `status` and `volume revert` rank copies and backups by date. A copy gets the latest time at which its data can end. Differences of a few
  * milliseconds order the copies that have the same limit. */
 
+struct dating {
+  const struct api_cache *cache;
+  const Model__VolumeRecord *record;
+  const struct volume_outcome *outcome;
+  int64_t now_ms; /* later than every sync, even if the lost master's clock was ahead */
+};
+
 /* Orders untracked copies. An idle one may be the target of a later sync. */
 static bool ranks_above(const struct api_cache *cache, const Model__VolumeCopy *copy, const Model__VolumeCopy *other) {
   if (copy_is_in_use(cache, copy) != copy_is_in_use(cache, other))
@@ -155,15 +161,15 @@ static int64_t below_untracked_ms(const Model__VolumeRecord *record, int64_t lim
   return limit_ms - (int64_t)record->n_copies - 1;
 }
 
-static int64_t untracked_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
-                                     const struct volume_outcome *outcome) {
-  struct volume_use_trace later = volume_trace_elsewhere(edit->cache, record, copy, copy_created_ms(copy));
-  int64_t end_ms = (later.node ? later.ms : edit->now_ms) - 1;
+static int64_t untracked_copy_end_ms(const struct dating *dating, const Model__VolumeCopy *copy) {
+  const Model__VolumeRecord *record = dating->record;
+  struct volume_use_trace later = volume_trace_elsewhere(dating->cache, record, copy, TRACE_ANY);
+  int64_t end_ms = (later.node ? later.ms : dating->now_ms) - 1;
 
   for (size_t i = 0; i < record->n_copies; i++)
-    end_ms -= copy_is_untracked(edit->cache, record->copies[i]) && ranks_above(edit->cache, record->copies[i], copy);
+    end_ms -= copy_is_untracked(dating->cache, record->copies[i]) && ranks_above(dating->cache, record->copies[i], copy);
 
-  bool ranks_below_all_in_use = outcome->also_used_on && !copy_is_in_use(edit->cache, copy);
+  bool ranks_below_all_in_use = dating->outcome->also_used_on && !copy_is_in_use(dating->cache, copy);
   return ranks_below_all_in_use ? below_untracked_ms(record, end_ms) : end_ms;
 }
 
@@ -187,54 +193,61 @@ static bool was_activated(const struct api_cache *cache, const Model__VolumeCopy
 }
 
 /* An untracked copy in use, or one that was synced from elsewhere, was activated even later. */
-static int64_t activated_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
-  struct volume_use_trace later = superseding_trace(edit->cache, record, copy);
+static int64_t activated_copy_end_ms(const struct dating *dating, const Model__VolumeCopy *copy) {
+  const Model__VolumeRecord *record = dating->record;
+  struct volume_use_trace later = superseding_trace(dating->cache, record, copy);
   if (later.node && !later.backup)
     return later.ms - 1;
 
   for (size_t i = 0; i < record->n_copies; i++)
-    if (copy_is_untracked(edit->cache, record->copies[i]) && copy_is_in_use(edit->cache, record->copies[i]))
-      return below_untracked_ms(record, edit->now_ms) + 1;
-  return edit->now_ms;
+    if (copy_is_untracked(dating->cache, record->copies[i]) && copy_is_in_use(dating->cache, record->copies[i]))
+      return below_untracked_ms(record, dating->now_ms) + 1;
+  return dating->now_ms;
 }
 
 /* The recorded copy ranks below what has probably replaced it. */
-static int64_t current_copy_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const struct volume_outcome *outcome) {
+static int64_t current_copy_end_ms(const struct dating *dating) {
+  const Model__VolumeRecord *record = dating->record;
   const Model__VolumeCopy *current = volume_current(record);
-  struct volume_use_trace later = current ? superseding_trace(edit->cache, record, current) : (struct volume_use_trace){0};
+  struct volume_use_trace later = current ? superseding_trace(dating->cache, record, current) : (struct volume_use_trace){0};
   if (later.node)
     return below_untracked_ms(record, later.ms);
 
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
-    bool may_be_successor = copy_is_untracked(edit->cache, copy) && !volume_trace_elsewhere(edit->cache, record, copy, copy_created_ms(copy)).node;
-    if (may_be_successor || was_activated(edit->cache, copy, outcome))
-      return below_untracked_ms(record, edit->now_ms);
+    bool may_be_successor = copy_is_untracked(dating->cache, copy) && !volume_trace_elsewhere(dating->cache, record, copy, TRACE_ANY).node;
+    if (may_be_successor || was_activated(dating->cache, copy, dating->outcome))
+      return below_untracked_ms(record, dating->now_ms);
   }
-  return edit->now_ms;
+  return dating->now_ms;
 }
 
-static int64_t data_end_ms(const struct volume_edit *edit, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
-                           const struct volume_outcome *outcome) {
-  const Model__CopySync *sync = copy_last_sync(edit->cache, copy);
+static int64_t data_end_ms(const struct dating *dating, const Model__VolumeCopy *copy) {
+  const Model__VolumeRecord *record = dating->record;
+  const Model__CopySync *sync = copy_last_sync(dating->cache, copy);
   if (sync)
-    return MIN(sync->ms, edit->now_ms);
-  if (copy_is_untracked(edit->cache, copy))
-    return untracked_copy_end_ms(edit, record, copy, outcome);
+    return sync->ms;
+  if (copy_is_untracked(dating->cache, copy))
+    return untracked_copy_end_ms(dating, copy);
   if (copy->role == ROLE(CURRENT))
-    return current_copy_end_ms(edit, record, outcome);
-  if (was_activated(edit->cache, copy, outcome))
-    return activated_copy_end_ms(edit, record, copy);
+    return current_copy_end_ms(dating);
+  if (was_activated(dating->cache, copy, dating->outcome))
+    return activated_copy_end_ms(dating, copy);
   if (copy->role == ROLE(OLD))
     return copy->since_ms;
 
+  /* The node would have noted a later complete sync. */
+  const Model__CopySync *noted = is_sync_copy(copy) ? node_last_complete_sync(dating->cache, record, copy->node) : NULL;
+  if (noted)
+    return noted->ms - 1;
+
   int64_t spare_ms = copy->role == ROLE(SPARE);
-  if (is_sync_copy(copy) && is_on_later_node(copy, outcome))
-    return below_untracked_ms(record, edit->now_ms) - spare_ms;
+  if (is_sync_copy(copy) && is_on_later_node(copy, dating->outcome))
+    return below_untracked_ms(record, dating->now_ms) - spare_ms;
 
   /* Syncs that worked have continued after the state was saved. */
   if (is_sync_copy(copy) && record->standby && !record->standby->failures)
-    return current_copy_end_ms(edit, record, outcome) - 1 - spare_ms;
+    return current_copy_end_ms(dating) - 1 - spare_ms;
   return copy->moment_ms ? copy->moment_ms : copy->since_ms;
 }
 
@@ -260,7 +273,10 @@ static void retire(struct volume_edit *edit, const Model__VolumeRecord *cached, 
 
   volume_set_role(edit, record, copy->number, ROLE(OLD), false);
   PB_SET(copy, doubt, doubt_about(edit->cache, before, outcome));
-  copy->since_ms = data_end_ms(edit, cached, before, outcome);
+
+  int64_t after_syncs_ms = volume_last_sync_ms(edit->cache, cached) + ORDER_MARGIN_MS;
+  struct dating dating = {edit->cache, cached, outcome, MAX(edit->now_ms, after_syncs_ms)};
+  copy->since_ms = data_end_ms(&dating, before);
 
   /* Each sync swaps the standby and spare copies, so only their node can tell which one is complete. */
   const Model__CopySync *sync = copy_last_sync(edit->cache, before);

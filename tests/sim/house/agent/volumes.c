@@ -6,7 +6,6 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
-#include "orca-agent/copy_notes/sync_notes.h"
 #include "orca-agent/volumes/volume_copy.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_seed.h"
@@ -38,22 +37,6 @@ bool volume_copy_is_partial(const struct volume_context *ctx, const char *name) 
 void volume_seed_read_notes(const struct volume_context *ctx, const char *name, Model__FoundCopy *copy) {
   (void)ctx;
   (void)name;
-  (void)copy;
-}
-
-Model__CopySync *sync_note_read(const struct agent_context *agent, const char *copy) {
-  (void)agent;
-  (void)copy;
-  return NULL;
-}
-
-void sync_notes_follow(struct agent_context *agent, const Node__VolumeTasks *orders) {
-  (void)agent;
-  (void)orders;
-}
-
-void sync_note_delete(struct agent_context *agent, const char *copy) {
-  (void)agent;
   (void)copy;
 }
 

@@ -544,6 +544,11 @@ static void test_a_shared_volume_that_the_state_does_not_define_is_kept(void **s
   spec.name = TEXT("db");
   put_spec(w, 1, &spec);
   assert_false(volume_hold_outcome(&w->api.cache, data(w)).undecided);
+
+  AUTO_PB Model__NodeStatus *status = (void *)pb_clone(&api_cache_node_status(&w->api.cache, "n1")->base);
+  PB_SET(status->storage->copies[0], local, true);
+  put(w, KEY_NODE_STATUS "n1", &status->base);
+  assert_true(volume_hold_outcome(&w->api.cache, data(w)).undecided);
   world_free(w);
 }
 
@@ -574,7 +579,7 @@ static void test_only_a_sync_from_another_node_supersedes_the_copy_in_use(void *
   put_untracked_copy(w, "n3", "-2-3-shop.data");
   report_sync(w, "n3", "n4", T0 + 6 * DAY, false);
   assert_string_equal(volume_hold_outcome(&w->api.cache, data(w)).later_use.node, "n4");
-  assert_int_equal(rank_after_release(w, 3), 0);
+  assert_true(rank_after_release(w, 3) < 0);
   assert_true(volume_is_superseded(data(w)));
   world_free(w);
 }
@@ -591,8 +596,8 @@ static void test_a_complete_sync_ranks_above_an_older_backup_and_the_replaced_co
 
   assert_int_equal(rank_after_release(w, 2), T0 + 6 * DAY);
   assert_int_equal(volume_copy(data(w), 2)->doubt, MODEL__COPY_DOUBT__DOUBT_NONE);
-  assert_true(rank_after_release(w, 1) < T0 + 6 * DAY);
-  assert_int_equal(rank_after_release(w, 3), 0);
+  assert_true(rank_after_release(w, 1) < T0 + 5 * DAY);
+  assert_true(rank_after_release(w, 3) < 0);
   world_free(w);
 }
 
@@ -607,6 +612,78 @@ static void test_a_sync_from_before_a_restore_does_not_supersede_the_restored_co
     use_copy_on(w, "n3");
 
     assert_int_equal(volume_hold_outcome(&w->api.cache, data(w)).undecided, created_ms < T0 + 5 * DAY);
+    world_free(w);
+  }
+}
+
+static void test_a_later_backup_does_not_hide_a_sync_from_another_node(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  put_standby(w, 0);
+  use_copy_on(w, "n1");
+  put_untracked_copy(w, "n3", "-2-3-shop.data");
+  report_sync(w, "n3", "n4", T0 + 4 * DAY, true);
+  put_found_backup(w, 5, "n4");
+  assert_true(volume_hold_outcome(&w->api.cache, data(w)).undecided);
+
+  put_found_backup(w, 6, "n1");
+  assert_false(volume_hold_outcome(&w->api.cache, data(w)).undecided);
+  world_free(w);
+}
+
+/* The volume gets a second copy on the node, which reports it without a note. */
+static void add_sibling(struct world *w, const char *node, Model__CopyRole role, bool in_use) {
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  edit.now_ms = T0;
+  PB_SET(volume_add_copy(&edit, volume_edit_record(&edit, data(w)), node, "-9-9-shop.data", role, "test"), moment_ms, T0);
+  volume_edit_end(&edit);
+  commit(w, txn);
+
+  AUTO_FREE char *key = xasprintf(KEY_NODE_STATUS "%s", node);
+  Model__NodeStatus status = *api_cache_node_status(&w->api.cache, node);
+  Model__NodeVolumes storage = *status.storage;
+  Model__FoundCopy found = MODEL__FOUND_COPY__INIT, *copies[] = {storage.copies[0], &found};
+  found.name = TEXT("-9-9-shop.data");
+  PB_SET(&found, in_use, in_use);
+  storage.copies = copies;
+  storage.n_copies = 2;
+  status.storage = &storage;
+  put(w, key, &status.base);
+}
+
+static void test_a_copy_without_a_note_ranks_below_the_complete_sync_on_its_node(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  put_standby(w, 0);
+  report_sync(w, "n1", "n2", T0 + 5 * DAY, true);
+  add_sibling(w, "n1", MODEL__COPY_ROLE__COPY_SPARE, false);
+
+  assert_true(rank_after_release(w, 2) > rank_after_release(w, 3));
+  world_free(w);
+}
+
+static void test_a_copy_in_use_is_kept_if_its_own_node_completed_the_last_sync(void **state) {
+  (void)state;
+  for (int complete = 0; complete < 2; complete++) {
+    struct world *w = held(false);
+    put_standby(w, 0);
+    report_sync(w, "n1", "n2", T0 + 5 * DAY, complete);
+    add_sibling(w, "n1", MODEL__COPY_ROLE__COPY_OLD, true);
+
+    assert_int_equal(volume_hold_outcome(&w->api.cache, data(w)).undecided, !complete);
+    world_free(w);
+  }
+}
+
+static void test_the_order_of_copies_survives_a_clock_that_is_behind_the_last_sync(void **state) {
+  (void)state;
+  for (int superseded = 0; superseded < 2; superseded++) {
+    struct world *w = held(true);
+    put_standby(w, 0);
+    report_sync(w, "n1", superseded ? "n4" : "n2", T0 + 11 * DAY, true);
+
+    assert_int_equal(rank_after_release(w, 2) > rank_after_release(w, 1), superseded);
     world_free(w);
   }
 }
@@ -668,6 +745,10 @@ int main(void) {
       cmocka_unit_test(test_only_a_sync_from_another_node_supersedes_the_copy_in_use),
       cmocka_unit_test(test_a_complete_sync_ranks_above_an_older_backup_and_the_replaced_copy),
       cmocka_unit_test(test_a_sync_from_before_a_restore_does_not_supersede_the_restored_copy),
+      cmocka_unit_test(test_a_later_backup_does_not_hide_a_sync_from_another_node),
+      cmocka_unit_test(test_a_copy_without_a_note_ranks_below_the_complete_sync_on_its_node),
+      cmocka_unit_test(test_a_copy_in_use_is_kept_if_its_own_node_completed_the_last_sync),
+      cmocka_unit_test(test_the_order_of_copies_survives_a_clock_that_is_behind_the_last_sync),
       cmocka_unit_test(test_the_hold_dates_the_state_by_its_own_records),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

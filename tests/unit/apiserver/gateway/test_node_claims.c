@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "common/alloc.h"
 #include "orca-apiserver/gateway/node_claims.h"
 #include "tests/unit/apiserver/world.h"
 
@@ -46,7 +47,35 @@ static void a_node_cannot_replace_what_the_spec_pins(void **state) {
   }
 }
 
+static void an_invalid_sync_note_is_dropped(void **state) {
+  (void)state;
+  static const struct {
+    const char *source;
+    int64_t ms;
+    bool valid;
+  } cases[] = {{"n2", 1000, true}, {"", 1000, false}, {"n2\n", 1000, false}, {"n2", 0, false}, {"n2", INT64_MAX, false}};
+
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    Model__NodeVolumes storage = MODEL__NODE_VOLUMES__INIT;
+    Model__FoundCopy *copy = pb_new(&model__found_copy__descriptor);
+    copy->name = xstrdup("shop.data");
+    copy->sync = pb_new(&model__copy_sync__descriptor);
+    copy->sync->source = xstrdup(cases[i].source);
+    PB_SET(copy->sync, ms, cases[i].ms);
+    storage.copies = &copy;
+    storage.n_copies = 1;
+
+    node_check_volumes(&storage);
+    assert_int_equal(storage.n_copies, 1);
+    assert_int_equal(copy->sync != NULL, cases[i].valid);
+    pb_free(copy);
+  }
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(a_node_cannot_replace_what_the_spec_pins, world_setup, world_teardown)};
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test_setup_teardown(a_node_cannot_replace_what_the_spec_pins, world_setup, world_teardown),
+      cmocka_unit_test(an_invalid_sync_note_is_dropped),
+  };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
