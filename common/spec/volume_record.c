@@ -324,7 +324,8 @@ void volume_why_not_ready(const Model__VolumeRecord *record, char out[VOLUME_TEX
     snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): activate its standby copy with `orcactl volume failover %.70s`", id,
              PB_STR(record->reason), id);
   else if (has_old_copy(record))
-    snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): choose one of the copies or backups that `orcactl status` lists", id,
+    snprintf(out, VOLUME_TEXT,
+             "volume %.70s is lost (%.80s): choose its data with `orcactl volume revert` or `orcactl backup restore`. See `orcactl status`", id,
              PB_STR(record->reason));
   else
     snprintf(out, VOLUME_TEXT, "volume %.70s is lost (%.80s): run `orcactl backup restore ID`, or start empty with `orcactl volume reset %.70s`", id,

@@ -20,7 +20,7 @@
 struct sync_notes {
   struct agent_context *agent;
   json_t *by_copy;
-  json_t *retracted; /* its keys are the copies that only the file may still call complete */
+  json_t *retracted; /* its keys are the copies that only the file may still mark as complete */
   bool changed;
 
   struct background_file file;
@@ -76,7 +76,7 @@ static json_t *load(const char *path) {
 }
 
 struct sync_notes *sync_notes_open(struct agent_context *agent, void (*on_saved)(void *arg), void *arg) {
-  AUTO_FREE char *path = xasprintf("%s/standby-syncs", files_dir(agent->files));
+  AUTO_FREE char *path = xasprintf("%s/standby-syncs.json", files_dir(agent->files));
   struct sync_notes *notes = xmalloc(sizeof *notes);
   *notes = (struct sync_notes){.agent = agent, .by_copy = load(path), .retracted = allocated(json_object()), .on_saved = on_saved, .arg = arg};
 

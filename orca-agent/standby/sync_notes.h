@@ -18,7 +18,7 @@ void sync_notes_delete(struct sync_notes *notes, const char *copy);
 /* Call this before the tasks run. orders may be NULL. */
 void sync_notes_follow(struct sync_notes *notes, const Node__VolumeTasks *orders);
 
-/* Fails while the notes on disk may still call the copy complete: with ERR_BUSY until `on_saved`, or with the cause if they cannot be changed. */
+/* Fails while the notes on disk may still mark the copy as complete: with ERR_BUSY until `on_saved`, or with the cause if they cannot be changed. */
 int sync_notes_permit_write(const struct sync_notes *notes, const char *copy, struct err *err);
 
 #endif

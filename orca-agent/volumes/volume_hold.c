@@ -87,15 +87,15 @@ static int permit_writes(const struct volume_hold *hold, struct err *err) {
 }
 
 /* The master starts to write once it learns that the container runs. May free the hold. */
-static void announce(struct volume_hold *hold) {
+static void announce(void *arg) {
+  struct volume_hold *hold = arg;
   Node__Done held = NODE__DONE__INIT;
   struct err err;
   if (hold->starting || hold->announced || !hold->call)
     return;
 
   if (permit_writes(hold, &err) == 0) {
-    hold->announced = true;
-    bus_push(hold->call, NODE_ITEM(HELD, .held = &held)); /* the first item: there is credit */
+    hold->announced = bus_push(hold->call, NODE_ITEM(HELD, .held = &held)) == 0;
   } else if (err.code != ERR_BUSY) {
     reply_error(&hold->call, ERR_IO, "%s", err.msg);
     end(hold);
@@ -175,7 +175,7 @@ static json_t *container_json(const struct agent_core *core, const char *operati
 }
 
 void volume_hold_start(struct volume_context *ctx, struct bus_call *call, const Node__HoldVolumes *request) {
-  static const struct bus_answer_ops ops = {.cancelled = on_cancelled};
+  static const struct bus_answer_ops ops = {.cancelled = on_cancelled, .ready = announce};
   const char *operation = PB_STR(request->operation);
   struct err err;
   size_t at = 0;

@@ -31,6 +31,13 @@ static int by_name(const void *a, const void *b) {
   return strcmp((*(Model__FoundCopy *const *)a)->name, (*(Model__FoundCopy *const *)b)->name);
 }
 
+/* A size limit is the only option that cannot name other storage. */
+static bool is_local(const json_t *volume) {
+  const json_t *options = json_object_get(volume, "Options");
+  size_t limits = json_object_get(options, "size") != NULL;
+  return strcmp(json_text(volume, "Driver"), "local") == 0 && json_object_size(options) == limits;
+}
+
 /* NULL: it is no copy of a service's volume, or only half of one. */
 static Model__FoundCopy *read_copy(const struct volume_context *ctx, const json_t *volume) {
   char id[VOLUME_ID_MAX], project[64], name[VOLUME_NAME_MAX], slot[64];
@@ -45,7 +52,7 @@ static Model__FoundCopy *read_copy(const struct volume_context *ctx, const json_
   found->volume = xstrdup(id);
   found->made_by = strcmp(node, ctx->agent->core->node) != 0 ? xstrdup(node) : NULL;
   found->has_in_use = found->in_use = agent_core_uses_copy(ctx->agent->core, copy);
-  found->has_local = found->local = strcmp(json_text(volume, "Driver"), "local") == 0 && !json_object_size(json_object_get(volume, "Options"));
+  found->has_local = found->local = is_local(volume);
   found->sync = sync_notes_get(ctx->sync_notes, copy);
   volume_seed_read_notes(ctx, json_text(volume, "Name"), found);
   return found;

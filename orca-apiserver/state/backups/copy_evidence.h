@@ -35,10 +35,10 @@ struct volume_use_trace {
   const Model__Backup *backup; /* NULL: it is a sync */
 };
 
-enum volume_trace_kinds { TRACE_ANY, TRACE_SYNC };
+enum volume_trace_kinds { TRACE_ANY, TRACE_SYNC }; /* TRACE_SYNC ignores a backup from another node than the copy's */
 
 /* Returns the volume's newest trace if it is from another node than the copy's, and later than both the restored state and the copy's earliest
- * possible activation. Its time is that of the node's earliest such trace. */
+ * possible activation. Its time is the earliest among that node's later syncs and its newest backup. */
 struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                                                enum volume_trace_kinds kinds);
 

@@ -207,6 +207,11 @@ void volume_set_replaced(const struct volume_edit *edit, Model__VolumeRecord *re
   volume_set_role(edit, record, number, MODEL__COPY_ROLE__COPY_OLD, expires);
   if (at < record->n_copies)
     api_set_text(&record->copies[at]->replaced_by, operation);
+
+  /* A recovery may have dated copies by a clock that was ahead. `volume revert` must prefer the one that was just replaced. */
+  for (size_t i = 0; i < record->n_copies; i++)
+    if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_OLD && record->copies[i]->since_ms > edit->now_ms)
+      record->copies[i]->since_ms = edit->now_ms - 1;
 }
 
 void volume_set_orphaned_snapshot(const struct volume_edit *edit, Model__VolumeCopy *copy) {

@@ -394,7 +394,7 @@ def test_a_recovery_recommends_the_last_sync_after_a_failover_that_the_state_lac
         assert "n3 has since synced a standby copy" in expect_failed_recovery(c, outdated_on="n2")
         expect_newer_data_after_first_advice(c)
         assert docker_name(c, "current") == last_sync
-        notes = list(c.run.glob("**/standby-syncs"))
+        notes = list(c.run.glob("**/standby-syncs.json"))
         assert notes
         wait_for(lambda: all(last_sync.split("-", 2)[2] not in path.read_text() for path in notes), message="the active copy has no note")
 

@@ -140,7 +140,7 @@ static void test_a_complete_copy_is_overwritten_only_after_the_file_has_changed(
 static void test_a_sync_fails_while_the_file_can_be_neither_replaced_nor_deleted(void **state) {
   struct rig *rig = *state;
   struct err err;
-  AUTO_FREE char *path = xasprintf("%s/standby-syncs", files_dir(rig->agent.files));
+  AUTO_FREE char *path = xasprintf("%s/standby-syncs.json", files_dir(rig->agent.files));
   assert_int_equal(file_mkdir_p(path, 0700, &err), 0);
 
   send_sync(rig, "n2", 1000, true);

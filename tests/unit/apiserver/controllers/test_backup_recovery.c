@@ -684,6 +684,14 @@ static void test_the_order_of_copies_survives_a_clock_that_is_behind_the_last_sy
     report_sync(w, "n1", superseded ? "n4" : "n2", T0 + 11 * DAY, true);
 
     assert_int_equal(rank_after_release(w, 2) > rank_after_release(w, 1), superseded);
+
+    struct storec_txn *txn = storec_txn_new();
+    struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+    edit.now_ms = T0 + 10 * DAY + HOUR;
+    volume_set_replaced(&edit, volume_edit_record(&edit, data(w)), 2, "restore", true);
+    volume_edit_end(&edit);
+    commit(w, txn);
+    assert_true(rank_after_release(w, 2) > rank_after_release(w, 1));
     world_free(w);
   }
 }
