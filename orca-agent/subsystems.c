@@ -8,6 +8,7 @@
 #include "orca-agent/containers/agent_secrets.h"
 #include "orca-agent/containers/stop_delay.h"
 #include "orca-agent/containers/subpath_hold.h"
+#include "orca-agent/copy_notes/copy_notes.h"
 #include "orca-agent/exec/exec_marks.h"
 #include "orca-agent/exec/exec_sessions.h"
 #include "orca-agent/exec/pipe_session.h"
@@ -32,7 +33,6 @@
 #include "orca-agent/node/node_status.h"
 #include "orca-agent/node/packages.h"
 #include "orca-agent/node/usage.h"
-#include "orca-agent/standby/sync_notes.h"
 #include "orca-agent/trash.h"
 #include "orca-agent/volumes/prune_guard.h"
 #include "orca-agent/volumes/seed_sync.h"
@@ -216,7 +216,7 @@ static void on_pauses_changed(void *arg) {
   keeper_flush(all->keeper);
 }
 
-static void on_sync_notes_saved(void *volumes) {
+static void on_copy_notes_saved(void *volumes) {
   volume_holds_follow(volumes);
 }
 
@@ -224,7 +224,7 @@ static int open_volumes(struct subsystems *all, struct err *err) {
   (void)err;
   volume_list_open(&all->volumes);
   volume_tasks_open(&all->volumes);
-  all->volumes.sync_notes = sync_notes_open(all->agent, on_sync_notes_saved, &all->volumes);
+  all->volumes.copy_notes = copy_notes_open(all->agent, on_copy_notes_saved, &all->volumes);
   all->volumes.prune_guard = prune_guard_new(&all->volumes);
   all->volumes.image_volumes = image_volumes_open(all->agent, &all->volumes, volume_list_refresh, prune_guard_delete);
   return 0;
@@ -244,7 +244,7 @@ static void close_volumes(struct subsystems *all) {
 }
 
 static void release_volumes(struct subsystems *all) {
-  sync_notes_close(all->volumes.sync_notes);
+  copy_notes_close(all->volumes.copy_notes);
   volume_sizes_close(&all->volumes);
   volume_tasks_close(&all->volumes);
   volume_list_close(&all->volumes);

@@ -267,6 +267,10 @@ int64_t volume_old_copy_rank(const Model__VolumeCopy *copy) {
   return is_last_resort ? INT64_MIN / 2 + copy->since_ms : copy->since_ms;
 }
 
+bool volume_can_be_superseded(const Model__VolumeRecord *record) {
+  return !record->member && record->storage == MODEL__VOLUME_STORAGE__STORAGE_DOCKER;
+}
+
 bool volume_is_superseded(const Model__VolumeRecord *record) {
   return record && record->state == MODEL__VOLUME_STATE__VOLUME_LOST && strcmp(PB_STR(record->reason), VOLUME_REASON_SUPERSEDED) == 0;
 }

@@ -64,6 +64,8 @@ const Model__VolumeOperation *volume_replacement(const Model__VolumeRecord *reco
 bool volume_stops_users(const Model__VolumeRecord *record);                               /* its operation needs the current copy for itself */
 /* Returns the date by which old copies and backups are recommended. It is negative for a copy that may never have been completed. */
 int64_t volume_old_copy_rank(const Model__VolumeCopy *copy);
+/* Replication updates a member's outdated copy, and nodes do not list a driver's storage. */
+bool volume_can_be_superseded(const Model__VolumeRecord *record);
 /* Whether a recovery found that another node has used the volume. No instance may keep writing to it until the user has chosen its data. */
 bool volume_is_superseded(const Model__VolumeRecord *record);
 #define VOLUME_REASON_SUPERSEDED "its copy may be outdated, because another node has also used the volume" /* stored and compared */

@@ -11,7 +11,7 @@ struct volume_context {
   void *arg;
 
   struct prune_guard *prune_guard;
-  struct sync_notes *sync_notes;
+  struct copy_notes *copy_notes;
   struct volume_list *list;
   struct volume_tasks *tasks;
   struct volume_hold *holds;

@@ -11,11 +11,11 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/cleanup.h"
+#include "orca-agent/copy_notes/copy_notes.h"
 #include "orca-agent/volumes/host_directory.h"
 #include "common/spec/volume_record.h"
 #include "common/spec/volume_tool_words.h"
 #include "orca-agent/replies.h"
-#include "orca-agent/standby/sync_notes.h"
 #include "orca-agent/tools/tool_container.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_list.h"
@@ -81,7 +81,7 @@ static void on_cancelled(void *arg) {
 static int permit_writes(const struct volume_hold *hold, struct err *err) {
   size_t at = 0;
   for (const Node__VolumeTask *permit; (permit = volume_tasks_next_permit(hold->ctx, hold->operation, &at));)
-    if (permit->kind == NODE__VOLUME_TASK_KIND__TASK_WRITE && sync_notes_permit_write(hold->ctx->sync_notes, permit->copy, err) < 0)
+    if (permit->kind == NODE__VOLUME_TASK_KIND__TASK_WRITE && copy_notes_permit_write(hold->ctx->copy_notes, permit->copy, err) < 0)
       return -1;
   return 0;
 }

@@ -9,8 +9,8 @@
 #include "common/json.h"
 #include "common/spec/spec.h"
 #include "common/spec/volume_tool_words.h"
+#include "orca-agent/copy_notes/copy_notes.h"
 #include "orca-agent/image_volumes/image_volumes.h"
-#include "orca-agent/standby/sync_notes.h"
 #include "orca-agent/volumes/prune_guard.h"
 #include "orca-agent/volumes/volume_copy.h"
 #include "orca-agent/volumes/volume_docker.h"
@@ -53,7 +53,7 @@ static Model__FoundCopy *read_copy(const struct volume_context *ctx, const json_
   found->made_by = strcmp(node, ctx->agent->core->node) != 0 ? xstrdup(node) : NULL;
   found->has_in_use = found->in_use = agent_core_uses_copy(ctx->agent->core, copy);
   found->has_local = found->local = is_local(volume);
-  found->sync = sync_notes_get(ctx->sync_notes, copy);
+  found->note = copy_notes_get(ctx->copy_notes, copy);
   volume_seed_read_notes(ctx, json_text(volume, "Name"), found);
   return found;
 }
@@ -167,8 +167,8 @@ void volume_list_follow_containers(struct volume_context *ctx) {
     bool used = agent_core_uses_copy(ctx->agent->core, found->name);
     ctx->agent->report.node_dirty |= used != (bool)found->in_use;
     found->has_in_use = found->in_use = used;
-    if (used && found->sync)
-      sync_notes_delete(ctx->sync_notes, found->name);
+    if (used && found->note && !found->note->activated)
+      copy_notes_delete(ctx->copy_notes, found->name);
   }
 }
 

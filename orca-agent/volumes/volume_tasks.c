@@ -9,8 +9,8 @@
 #include "common/log.h"
 #include "common/spec/volume_record.h"
 #include "common/text_elide.h"
+#include "orca-agent/copy_notes/copy_notes.h"
 #include "orca-agent/image_volumes/image_volumes.h"
-#include "orca-agent/standby/sync_notes.h"
 #include "orca-agent/volumes/volume_docker.h"
 #include "orca-agent/volumes/volume_hold.h"
 #include "orca-agent/volumes/volume_list.h"
@@ -172,7 +172,7 @@ void volume_tasks_follow(struct volume_context *ctx, const Node__DesiredState *d
       want(ctx, orders->tasks[i]);
     else
       log_warn("rejected a message from the master", "error", "invalid volume task");
-  sync_notes_follow(ctx->sync_notes, orders);
+  copy_notes_follow(ctx->copy_notes, orders);
   image_volumes_follow(ctx->image_volumes, orders);
   volume_holds_follow(ctx);
   volume_tasks_step(ctx);

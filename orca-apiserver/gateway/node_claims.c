@@ -135,26 +135,26 @@ void node_limit_capacity(Model__NodeStatus *status, const Model__NodeStatus *bef
 
 /* ---- volumes ---- */
 
-#define SYNC_MS_MAX INT64_C(253402300800000) /* the year 10000 */
+#define NOTE_MS_MAX INT64_C(253402300800000) /* the year 10000 */
 
 static int by_copy_name(const void *a, const void *b) {
   return strcmp((*(Model__FoundCopy *const *)a)->name, (*(Model__FoundCopy *const *)b)->name);
 }
 
-static void check_sync(Model__FoundCopy *copy) {
-  const Model__CopySync *sync = copy->sync;
-  if (!sync || (spec_name_valid(PB_STR(sync->source)) && sync->ms > 0 && sync->ms < SYNC_MS_MAX))
+static void check_note(Model__FoundCopy *copy) {
+  const Model__CopyNote *note = copy->note;
+  if (!note || (spec_name_valid(PB_STR(note->source)) && note->ms > 0 && note->ms < NOTE_MS_MAX))
     return;
 
-  pb_free(copy->sync);
-  copy->sync = NULL;
+  pb_free(copy->note);
+  copy->note = NULL;
 }
 
 void node_check_volumes(Model__NodeVolumes *storage) {
   size_t kept = 0;
   for (size_t i = 0; storage && i < storage->n_copies; i++) {
     Model__FoundCopy *copy = storage->copies[i];
-    check_sync(copy);
+    check_note(copy);
     if (volume_copy_name_valid(PB_STR(copy->name)))
       storage->copies[kept++] = copy;
     else

@@ -21,7 +21,7 @@ bool node_may_have_address6(const struct api_cache *cache, const char *node, con
  * as an offer. */
 void node_limit_capacity(Model__NodeStatus *status, const Model__NodeStatus *before);
 
-/* Drops invalid sync notes and the copies with invalid names, and sorts the other copies by name. Accepts NULL. */
+/* Drops invalid notes and the copies with invalid names, and sorts the other copies by name. Accepts NULL. */
 void node_check_volumes(Model__NodeVolumes *storage);
 
 #endif

@@ -1513,7 +1513,7 @@ schemas:
             undecided: {type: boolean}
             newer_backup: {type: string}
             also_used_on: {type: string}
-            synced_from: {type: string}
+            later_active_on: {type: string}
             database: {type: string}
             member: {type: integer}
             archive: {type: string}

@@ -15,6 +15,7 @@
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/backups/copy_evidence.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/seed_versions.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -387,6 +388,22 @@ static void way_back(const struct api_cache *cache, const Model__VolumeRecord *r
   buf_printf(text, " `orcactl volume reset %s` replaces it with an empty volume.", id);
 }
 
+static void report_newer_copy(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, struct health_summary *h,
+                              struct api_json *problems) {
+  for (size_t i = 0; record->state == STATE(READY) && i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    if (!copy_outdates_active(cache, record, copy))
+      continue;
+
+    AUTO_FREE char *text =
+        xasprintf("volume %s may be outdated: copy %u on %s has data that the recovery could not see. `orcactl volume revert %s %u` "
+                  "activates that copy and keeps the present data as an old copy. `orcactl volume rm %s --copy %u` deletes it.",
+                  id, copy->number, copy->node, id, copy->number, id, copy->number);
+    health_summary_add(h, HEALTH_WRONG + 10, "volume %s may be outdated", id);
+    api_json_str(problems, NULL, text);
+  }
+}
+
 void volume_health(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t now_ms, struct health_summary *h,
                    struct api_json *problems) {
   char id[VOLUME_ID_MAX], why[VOLUME_TEXT];
@@ -411,6 +428,7 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
     api_json_str(problems, NULL, text);
   }
 
+  report_newer_copy(cache, record, id, h, problems);
   standby_health(cache, record, now_ms, h, problems);
   if (!lost && !away)
     return;

@@ -147,7 +147,7 @@ static void volume_json(const struct api *api, const char *id, const struct reco
   api_json_bool(json, "undecided", v->undecided);
   api_json_str(json, "newer_backup", newer);
   api_json_str(json, "also_used_on", PB_STR(v->also_used_on));
-  api_json_str(json, "synced_from", PB_STR(v->synced_from));
+  api_json_str(json, "later_active_on", PB_STR(v->later_active_on));
   api_json_str(json, "node", v->node);
   api_json_str(json, "backup", backup);
   api_json_time(json, "from", v->backup ? v->backup->ended_ms : 0);

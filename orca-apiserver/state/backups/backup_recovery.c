@@ -113,7 +113,7 @@ static void add_recorded(const struct api_cache *cache, struct recovery_plan *pl
     v->record = record;
     v->undecided = survivor && outcome.undecided;
     v->newer_backup = survivor ? outcome.later_use.backup : NULL;
-    v->synced_from = survivor && !v->newer_backup ? outcome.later_use.node : NULL;
+    v->later_active_on = survivor && !v->newer_backup ? outcome.later_use.node : NULL;
     v->also_used_on = survivor ? outcome.also_used_on : NULL;
     v->node = survivor ? survivor : *v->slot && !record->member ? v->slot : volume_home(record);
     v->action = survivor ? RECOVERY_KEEP : RECOVERY_LOST;

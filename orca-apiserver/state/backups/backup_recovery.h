@@ -26,7 +26,7 @@ struct recovery_volume { /* pointers are borrowed from the cache */
   const Model__Service *database;
   bool undecided; /* RECOVERY_KEEP, but lost until the user chooses its data: see struct volume_outcome */
   const Model__Backup *newer_backup;
-  const char *also_used_on, *synced_from;
+  const char *also_used_on, *later_active_on;
 };
 struct recovery_plan {
   struct api_smap volumes; /* PROJECT/NAME[@SLOT] → struct recovery_volume */

@@ -38,17 +38,48 @@ int64_t copy_created_ms(const Model__VolumeCopy *copy) {
   return *name == '-' ? strtoll(name + 1, NULL, 16) : 0;
 }
 
-const Model__CopySync *copy_last_sync(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+/* A container that uses a copy makes the note of its sync obsolete. */
+static const Model__CopyNote *copy_note(const struct api_cache *cache, const Model__VolumeCopy *copy) {
   const Model__FoundCopy *found = copy_reported(cache, copy);
-  return found && !found->in_use ? found->sync : NULL;
+  return found && found->note && (found->note->activated || !found->in_use) ? found->note : NULL;
 }
 
-const Model__CopySync *node_last_complete_sync(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node) {
-  const Model__CopySync *last = NULL;
+const Model__CopyNote *copy_last_sync(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  const Model__CopyNote *note = copy_note(cache, copy);
+  return note && !note->activated ? note : NULL;
+}
+
+int64_t copy_activated_ms(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  const Model__CopyNote *note = copy_note(cache, copy);
+  int64_t noted_ms = note && note->activated ? note->ms : 0;
+  return copy->role == MODEL__COPY_ROLE__COPY_CURRENT ? MAX(noted_ms, copy->since_ms) : noted_ms;
+}
+
+int64_t copy_replaced_ms(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  int64_t activated_ms = copy_activated_ms(cache, copy), replaced_ms = INT64_MAX;
+
+  for (size_t i = 0; activated_ms && i < record->n_copies; i++) {
+    int64_t other_ms = copy_activated_ms(cache, record->copies[i]);
+    if (other_ms > activated_ms)
+      replaced_ms = MIN(replaced_ms, other_ms);
+  }
+  return replaced_ms;
+}
+
+bool copy_outdates_active(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  const Model__VolumeCopy *current = volume_current(record);
+  const Model__CopyNote *note = copy->role == MODEL__COPY_ROLE__COPY_OLD ? copy_note(cache, copy) : NULL;
+  if (!note || !current || !volume_can_be_superseded(record) || note->ms <= current->since_ms)
+    return false;
+  return note->activated || (note->complete && strcmp(PB_STR(note->source), PB_STR(current->node)) != 0);
+}
+
+const Model__CopyNote *node_last_complete_sync(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node) {
+  const Model__CopyNote *last = NULL;
 
   for (size_t i = 0; i < record->n_copies; i++) {
-    const Model__CopySync *sync = copy_last_sync(cache, record->copies[i]);
-    if (sync && sync->complete && strcmp(record->copies[i]->node, PB_STR(node)) == 0 && (!last || sync->ms > last->ms))
+    const Model__CopyNote *sync = copy_last_sync(cache, record->copies[i]);
+    if (sync && sync->complete && (!node || strcmp(record->copies[i]->node, node) == 0) && (!last || sync->ms > last->ms))
       last = sync;
   }
   return last;
@@ -56,42 +87,52 @@ const Model__CopySync *node_last_complete_sync(const struct api_cache *cache, co
 
 /* ---- traces ---- */
 
-bool volume_can_be_superseded(const Model__VolumeRecord *record) {
-  return !record->member && record->storage == MODEL__VOLUME_STORAGE__STORAGE_DOCKER;
-}
-
-/* Without node_started_ms, a backup may name the node that found it. */
-static struct volume_use_trace newest_backup(const struct api_cache *cache, const Model__VolumeRecord *record) {
+const Model__Backup *volume_newest_backup(const struct api_cache *cache, const Model__VolumeRecord *record) {
   struct api_records all = api_records_of_project(cache, API_BACKUPS, record->project);
   const Model__Backup *newest = NULL;
+
   for (const Model__Backup *b; (b = api_next(&all));)
     if (backup_is_restorable(b) && backup_has_volume(cache, b, record->name, PB_STR(record->slot)) && backup_is_newer(b, newest))
       newest = b;
+  return newest;
+}
 
+/* Without node_started_ms, a backup may name the node that found it. */
+static struct volume_use_trace backup_trace(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const Model__Backup *newest = volume_newest_backup(cache, record);
   if (!newest || !newest->found || !newest->node_started_ms)
     return (struct volume_use_trace){0};
   return (struct volume_use_trace){PB_STR(newest->node), newest->requested_ms, newest};
 }
 
-static struct volume_use_trace newest_sync(const struct api_cache *cache, const Model__VolumeRecord *record) {
+static struct volume_use_trace note_trace(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  const Model__CopyNote *note = copy_note(cache, copy);
+  if (!note)
+    return (struct volume_use_trace){0};
+  return (struct volume_use_trace){note->activated ? copy->node : PB_STR(note->source), note->ms, NULL};
+}
+
+static struct volume_use_trace newest_note_trace(const struct api_cache *cache, const Model__VolumeRecord *record) {
   struct volume_use_trace newest = {0};
 
   for (size_t i = 0; i < record->n_copies; i++) {
-    const Model__CopySync *sync = copy_last_sync(cache, record->copies[i]);
-    if (sync && sync->ms > newest.ms)
-      newest = (struct volume_use_trace){PB_STR(sync->source), sync->ms, NULL};
+    struct volume_use_trace trace = note_trace(cache, record->copies[i]);
+    if (trace.ms > newest.ms)
+      newest = trace;
   }
   return newest;
 }
 
-int64_t volume_last_sync_ms(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  return newest_sync(cache, record).ms;
+int64_t volume_last_note_ms(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  return newest_note_trace(cache, record).ms;
 }
 
 /* A node that completed a sync was connected, so it has missed no earlier change of the active copy. */
 static int64_t active_since_ms(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
   int64_t since_ms = copy_is_untracked(cache, copy) ? copy_created_ms(copy) : copy->since_ms;
-  const Model__CopySync *sync = copy_is_in_use(cache, copy) ? node_last_complete_sync(cache, record, copy->node) : NULL;
+  since_ms = MAX(since_ms, copy_activated_ms(cache, copy));
+
+  const Model__CopyNote *sync = copy_is_in_use(cache, copy) ? node_last_complete_sync(cache, record, copy->node) : NULL;
   return sync ? MAX(since_ms, sync->ms) : since_ms;
 }
 
@@ -101,7 +142,7 @@ struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, co
   if (!state || !volume_can_be_superseded(record))
     return (struct volume_use_trace){0};
 
-  struct volume_use_trace backup = newest_backup(cache, record), newest = newest_sync(cache, record);
+  struct volume_use_trace backup = backup_trace(cache, record), newest = newest_note_trace(cache, record);
   bool backup_counts = backup.node && (kinds == TRACE_ANY || strcmp(backup.node, PB_STR(copy->node)) == 0);
   if (backup_counts && backup.ms >= newest.ms)
     newest = backup;
@@ -115,9 +156,9 @@ struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, co
     newest.ms = MIN(newest.ms, backup.ms);
 
   for (size_t i = 0; i < record->n_copies; i++) {
-    const Model__CopySync *sync = copy_last_sync(cache, record->copies[i]);
-    if (sync && sync->ms > after_ms && strcmp(PB_STR(sync->source), newest.node) == 0)
-      newest.ms = MIN(newest.ms, sync->ms);
+    struct volume_use_trace trace = note_trace(cache, record->copies[i]);
+    if (trace.node && trace.ms > after_ms && strcmp(trace.node, newest.node) == 0)
+      newest.ms = MIN(newest.ms, trace.ms);
   }
   return newest;
 }

@@ -1,4 +1,5 @@
-/* What nodes and backups reveal about a volume's copies while the cluster is held. Pointers are borrowed from the cache. Threads: pure functions. */
+/* What nodes and backups reveal about a volume's copies that a restored state lacks. Pointers are borrowed from the cache.
+ * Threads: pure functions. */
 #ifndef ORCA_APISERVER_BACKUP_COPY_EVIDENCE_H
 #define ORCA_APISERVER_BACKUP_COPY_EVIDENCE_H
 
@@ -17,28 +18,34 @@ bool copy_is_untracked(const struct api_cache *cache, const Model__VolumeCopy *c
 int64_t copy_created_ms(const Model__VolumeCopy *copy);
 
 /* Returns the standby sync that last wrote to the copy, or NULL if its node has no note of one. */
-const Model__CopySync *copy_last_sync(const struct api_cache *cache, const Model__VolumeCopy *copy);
+const Model__CopyNote *copy_last_sync(const struct api_cache *cache, const Model__VolumeCopy *copy);
 
-/* Returns the newest complete sync into one of the volume's copies on the node, or NULL. */
-const Model__CopySync *node_last_complete_sync(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node);
+/* Returns when the copy last became the active one, or 0 if neither its node nor the state knows. */
+int64_t copy_activated_ms(const struct api_cache *cache, const Model__VolumeCopy *copy);
 
-/* Returns the time of the volume's newest sync on any node, complete or not, or 0. */
-int64_t volume_last_sync_ms(const struct api_cache *cache, const Model__VolumeRecord *record);
+/* Returns the first known activation of another copy after that, or INT64_MAX. */
+int64_t copy_replaced_ms(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy);
 
-/* Replication updates a member's outdated copy, and nodes do not list a driver's storage. */
-bool volume_can_be_superseded(const Model__VolumeRecord *record);
+/* Returns whether an old copy has data from a later activation than the active copy's. Its node was unreachable during a recovery. */
+bool copy_outdates_active(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy);
 
-/* A backup or a standby sync shows which node had the active copy at that time. */
+/* Returns the newest complete sync into one of the volume's copies on the node, or NULL. node NULL: on any node. */
+const Model__CopyNote *node_last_complete_sync(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node);
+
+int64_t volume_last_note_ms(const struct api_cache *cache, const Model__VolumeRecord *record);               /* 0: there is none */
+const Model__Backup *volume_newest_backup(const struct api_cache *cache, const Model__VolumeRecord *record); /* that can be restored, or NULL */
+
+/* A backup or a note shows which node had the active copy at that time. */
 struct volume_use_trace {
   const char *node; /* NULL: there is no trace */
   int64_t ms;
-  const Model__Backup *backup; /* NULL: it is a sync */
+  const Model__Backup *backup; /* NULL: it is a note */
 };
 
-enum volume_trace_kinds { TRACE_ANY, TRACE_SYNC }; /* TRACE_SYNC ignores a backup from another node than the copy's */
+enum volume_trace_kinds { TRACE_ANY, TRACE_NOTE }; /* TRACE_NOTE ignores a backup from another node than the copy's */
 
 /* Returns the volume's newest trace if it is from another node than the copy's, and later than both the restored state and the copy's earliest
- * possible activation. Its time is the earliest among that node's later syncs and its newest backup. */
+ * possible activation. Its time is the earliest among that node's later notes and its newest backup. */
 struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                                                enum volume_trace_kinds kinds);
 

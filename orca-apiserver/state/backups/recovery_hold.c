@@ -69,11 +69,26 @@ void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct 
 
 /* ---- the outcome for a volume ---- */
 
-/* Returns whether the copy may have come into use after the state was saved. Only the loss of the recorded copy's node outweighs a copy that was
- * old then. */
-static bool may_be_newer(const struct api_cache *cache, const Model__VolumeCopy *copy, const Model__VolumeCopy *current) {
+static bool has_later_activation(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  return copy_activated_ms(cache, copy) > copy->since_ms;
+}
+
+static bool has_sync_after_backup(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  const Model__CopyNote *sync = copy->role == ROLE(OLD) ? NULL : copy_last_sync(cache, copy);
+  if (!sync || !sync->complete)
+    return false;
+
+  const Model__Backup *backup = volume_newest_backup(cache, record);
+  return !backup || sync->ms > backup->requested_ms;
+}
+
+/* Returns whether the copy may have newer data than the recorded copy or, if its node is lost, than the backup that would replace it. */
+static bool may_be_newer(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  const Model__VolumeCopy *current = volume_current(record);
   bool home_answers = current && !node_is_gone(cache, current->node);
-  return home_answers || copy->role == ROLE(NEW) || copy_is_untracked(cache, copy);
+  if (home_answers || copy->role == ROLE(NEW) || copy_is_untracked(cache, copy))
+    return true;
+  return has_later_activation(cache, copy) || has_sync_after_backup(cache, record, copy);
 }
 
 /* The state cannot tell that a volume deployed after it is shared. */
@@ -96,7 +111,7 @@ static const char *other_user_node(const struct api_cache *cache, const Model__V
 static struct volume_use_trace superseding_trace(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
   /* A failover or move may have followed the last backup. It would have started a new sync at once. */
   bool was_active = copy->role == ROLE(CURRENT) || (copy->role == ROLE(OLD) && !copy_is_untracked(cache, copy));
-  return volume_trace_elsewhere(cache, record, copy, was_active ? TRACE_ANY : TRACE_SYNC);
+  return volume_trace_elsewhere(cache, record, copy, was_active ? TRACE_ANY : TRACE_NOTE);
 }
 
 /* Prefers the copy that a container uses. The user must choose if several nodes use a copy, or if none does and several copies may be the newest. */
@@ -105,12 +120,13 @@ static struct volume_outcome choose_copy(const struct api_cache *cache, const Mo
 
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
+    assert(copy);
     if (!copy_is_candidate(cache, copy))
       continue;
 
     if (copy_is_in_use(cache, copy) && (!used || copy == current))
       used = copy;
-    if (copy != current && may_be_newer(cache, copy, current))
+    if (copy != current && may_be_newer(cache, record, copy))
       rival = copy;
   }
 
@@ -147,7 +163,7 @@ struct dating {
   const struct api_cache *cache;
   const Model__VolumeRecord *record;
   const struct volume_outcome *outcome;
-  int64_t now_ms; /* later than every sync, even if the lost master's clock was ahead */
+  int64_t now_ms; /* later than every note, even if the lost master's clock was ahead */
 };
 
 /* Orders untracked copies. An idle one may be the target of a later sync. */
@@ -184,6 +200,8 @@ static bool is_on_later_node(const Model__VolumeCopy *copy, const struct volume_
 
 /* Returns whether a copy that is inactive in the restored state has evidently been activated since. */
 static bool was_activated(const struct api_cache *cache, const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
+  if (has_later_activation(cache, copy))
+    return copy->role != ROLE(CURRENT);
   if (copy->role == ROLE(CURRENT) || !copy_is_in_use(cache, copy))
     return false;
 
@@ -224,9 +242,6 @@ static int64_t current_copy_end_ms(const struct dating *dating) {
 
 static int64_t data_end_ms(const struct dating *dating, const Model__VolumeCopy *copy) {
   const Model__VolumeRecord *record = dating->record;
-  const Model__CopySync *sync = copy_last_sync(dating->cache, copy);
-  if (sync)
-    return sync->ms;
   if (copy_is_untracked(dating->cache, copy))
     return untracked_copy_end_ms(dating, copy);
   if (copy->role == ROLE(CURRENT))
@@ -236,13 +251,15 @@ static int64_t data_end_ms(const struct dating *dating, const Model__VolumeCopy 
   if (copy->role == ROLE(OLD))
     return copy->since_ms;
 
-  /* The node would have noted a later complete sync. */
-  const Model__CopySync *noted = is_sync_copy(copy) ? node_last_complete_sync(dating->cache, record, copy->node) : NULL;
-  if (noted)
-    return noted->ms - 1;
+  /* After a failover to this node, later syncs come from it. Any other later sync has gone to another copy. */
+  const Model__CopyNote *noted = is_sync_copy(copy) ? node_last_complete_sync(dating->cache, record, NULL) : NULL;
+  bool has_later_sync = noted && noted->ms > copy->moment_ms;
+  bool is_source = has_later_sync && strcmp(PB_STR(noted->source), PB_STR(copy->node)) == 0;
 
   int64_t spare_ms = copy->role == ROLE(SPARE);
-  if (is_sync_copy(copy) && is_on_later_node(copy, dating->outcome))
+  if (has_later_sync && !is_source)
+    return below_untracked_ms(record, noted->ms) - spare_ms;
+  if (is_source || (is_sync_copy(copy) && is_on_later_node(copy, dating->outcome)))
     return below_untracked_ms(record, dating->now_ms) - spare_ms;
 
   /* Syncs that worked have continued after the state was saved. */
@@ -254,9 +271,6 @@ static int64_t data_end_ms(const struct dating *dating, const Model__VolumeCopy 
 /* ---- the end of the hold ---- */
 
 static Model__CopyDoubt doubt_about(const struct api_cache *cache, const Model__VolumeCopy *copy, const struct volume_outcome *outcome) {
-  const Model__CopySync *sync = copy_last_sync(cache, copy);
-  if (sync)
-    return sync->complete ? DOUBT(NONE) : DOUBT(INCOMPLETE);
   if (copy->role == ROLE(CURRENT) || was_activated(cache, copy, outcome))
     return DOUBT(UNDATED);
   if (copy->role != ROLE(OLD))
@@ -274,16 +288,15 @@ static void retire(struct volume_edit *edit, const Model__VolumeRecord *cached, 
   volume_set_role(edit, record, copy->number, ROLE(OLD), false);
   PB_SET(copy, doubt, doubt_about(edit->cache, before, outcome));
 
-  int64_t after_syncs_ms = volume_last_sync_ms(edit->cache, cached) + ORDER_MARGIN_MS;
-  struct dating dating = {edit->cache, cached, outcome, MAX(edit->now_ms, after_syncs_ms)};
+  int64_t after_notes_ms = volume_last_note_ms(edit->cache, cached) + ORDER_MARGIN_MS;
+  struct dating dating = {edit->cache, cached, outcome, MAX(edit->now_ms, after_notes_ms)};
   copy->since_ms = data_end_ms(&dating, before);
+  copy->since_ms = MIN(copy->since_ms, copy_replaced_ms(edit->cache, cached, before) - 1);
 
   /* Each sync swaps the standby and spare copies, so only their node can tell which one is complete. */
-  const Model__CopySync *sync = copy_last_sync(edit->cache, before);
-  if (sync) {
-    copy->has_moment_ms = sync->complete;
-    copy->moment_ms = sync->complete ? copy->since_ms : 0;
-  }
+  const Model__CopyNote *sync = copy_last_sync(edit->cache, before);
+  if (sync)
+    volume_date_by_sync(copy, sync);
   if (sync || is_sync_copy(before))
     api_set_text(&copy->origin, copy->doubt == DOUBT(INCOMPLETE) ? "replicated, possibly incomplete" : "replicated");
 }
@@ -303,6 +316,17 @@ static void drop_work(Model__VolumeRecord *record) {
   record->operation = NULL;
   pb_free(record->standby);
   record->standby = NULL;
+}
+
+/* The true time of the activation lets copy_outdates_active() judge the copies of nodes that return later. */
+static void keep_active(struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeCopy *before) {
+  int64_t activated_ms = copy_activated_ms(edit->cache, before);
+  volume_set_role(edit, record, before->number, ROLE(CURRENT), false);
+
+  Model__VolumeCopy *copy = PB_BORROW(volume_current(record));
+  assert(copy);
+  if (activated_ms)
+    copy->since_ms = activated_ms;
 }
 
 static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *cached) {
@@ -330,7 +354,7 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
     bool is_superseded = outcome.later_use.node || outcome.also_used_on;
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, is_superseded ? VOLUME_REASON_SUPERSEDED : REASON_UNDECIDED);
   } else if (replaces_current) {
-    volume_set_role(edit, record, outcome.copy->number, ROLE(CURRENT), false);
+    keep_active(edit, record, outcome.copy);
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
     volume_edit_event(edit, record, "warn", "volume.kept", "keeps copy %u on %s active, because it is in use", outcome.copy->number, outcome.node);
   } else if (!volume_exists(record) && has_candidates) {

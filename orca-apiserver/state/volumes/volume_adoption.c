@@ -40,8 +40,8 @@ static const Model__Instance *user_on(const struct api_cache *cache, const char 
   return user;
 }
 
-static const Model__VolumeCopy *add_found_copy(const struct volume_edit *edit, Model__VolumeRecord *record, const char *node, const char *name,
-                                               bool is_current) {
+static Model__VolumeCopy *add_found_copy(const struct volume_edit *edit, Model__VolumeRecord *record, const char *node, const char *name,
+                                         bool is_current) {
   if (is_current)
     return volume_add_copy(edit, record, node, name, MODEL__COPY_ROLE__COPY_CURRENT, FOUND);
 
@@ -234,6 +234,11 @@ bool volume_copy_has_snapshot_name(const char *copy) {
   return strncmp(copy, SNAPSHOT_COPY_PREFIX, strlen(SNAPSHOT_COPY_PREFIX)) == 0;
 }
 
+static void date_by_sync(Model__VolumeCopy *copy, const Model__FoundCopy *found) {
+  if (found->note && !found->note->activated && !found->in_use)
+    volume_date_by_sync(copy, found->note);
+}
+
 /* A copy that a master has is as trustworthy as the state: it is how a new cluster takes over the volumes of an earlier one. */
 static void adopt(struct volume_edit *edit, Model__VolumeRecord *record, const char *node, const Model__FoundCopy *found) {
   bool first = !volume_exists(record), trusted = first && api_record(edit->cache, API_MASTERS, node, NULL);
@@ -251,7 +256,9 @@ static void adopt(struct volume_edit *edit, Model__VolumeRecord *record, const c
     api_set_text(&record->reason, VOLUME_REASON_UNCONFIRMED);
   }
   bool shared = first && record->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED;
-  const Model__VolumeCopy *copy = add_found_copy(edit, record, shared ? "" : node, found->name, trusted || shared);
+  Model__VolumeCopy *copy = add_found_copy(edit, record, shared ? "" : node, found->name, trusted || shared);
+  if (!trusted && !shared && !cluster_is_held(edit->cache)) /* the end of a hold dates all copies */
+    date_by_sync(copy, found);
   if (trusted || shared)
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
   volume_edit_event(edit, record, trusted ? "info" : "warn", "volume.copy_found", "has an untracked copy on %s: %s %u", node,

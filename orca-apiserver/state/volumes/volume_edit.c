@@ -214,6 +214,13 @@ void volume_set_replaced(const struct volume_edit *edit, Model__VolumeRecord *re
       record->copies[i]->since_ms = edit->now_ms - 1;
 }
 
+void volume_date_by_sync(Model__VolumeCopy *copy, const Model__CopyNote *sync) {
+  PB_SET(copy, since_ms, sync->ms);
+  PB_SET(copy, doubt, sync->complete ? MODEL__COPY_DOUBT__DOUBT_NONE : MODEL__COPY_DOUBT__DOUBT_INCOMPLETE);
+  copy->has_moment_ms = sync->complete;
+  copy->moment_ms = sync->complete ? sync->ms : 0;
+}
+
 void volume_set_orphaned_snapshot(const struct volume_edit *edit, Model__VolumeCopy *copy) {
   PB_SET(copy, role, MODEL__COPY_ROLE__COPY_SNAPSHOT);
   PB_SET(copy, moment_ms, copy->since_ms);

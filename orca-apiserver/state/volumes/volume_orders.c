@@ -326,7 +326,7 @@ void volume_each_task(const struct api_cache *cache, const Model__VolumeRecord *
 struct collected {
   const char *node;
   Node__VolumeTasks *tasks;
-  size_t size, adopted_size, synced_size;
+  size_t size, adopted_size, noted_size;
 };
 
 static void collect(void *arg, const char *node, const Node__VolumeTask *task) {
@@ -349,20 +349,35 @@ static void collect_adopted(struct collected *c, const Model__VolumeRecord *reco
   }
 }
 
-static void collect_synced(struct collected *c, const Model__VolumeRecord *record) {
-  for (size_t i = 0; record->standby && i < record->n_copies; i++) {
+/* Returns the copy's note without its source, or one without a time if the copy gets none. A volume that never had a second copy needs none. */
+static Model__CopyNote note_of(const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  Model__CopyNote note = MODEL__COPY_NOTE__INIT;
+  if (!volume_can_be_superseded(record))
+    return note;
+
+  if (copy->role == MODEL__COPY_ROLE__COPY_CURRENT && (record->n_copies > 1 || copy->number > 1)) {
+    PB_SET(&note, ms, copy->since_ms);
+    PB_SET(&note, activated, true);
+  } else if (copy->role == MODEL__COPY_ROLE__COPY_STANDBY && record->standby) {
+    PB_SET(&note, ms, copy->moment_ms);
+    PB_SET(&note, complete, true);
+  } else if (copy->role == MODEL__COPY_ROLE__COPY_SPARE && record->standby && record->standby->pass) {
+    PB_SET(&note, ms, record->standby->begun_ms);
+  }
+  return note;
+}
+
+static void collect_notes(struct collected *c, const Model__VolumeRecord *record) {
+  for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
-    bool is_complete = copy->role == MODEL__COPY_ROLE__COPY_STANDBY;
-    bool is_being_written = copy->role == MODEL__COPY_ROLE__COPY_SPARE && record->standby->pass;
-    if ((!is_complete && !is_being_written) || strcmp(PB_STR(copy->node), c->node) != 0 || !*volume_home(record))
+    Model__CopyNote note = note_of(record, copy);
+    if (!note.has_ms || strcmp(PB_STR(copy->node), c->node) != 0 || !*volume_home(record))
       continue;
 
-    Node__SyncedCopy *synced = ARRAY_PUSH(c->tasks->synced, c->tasks->n_synced, c->synced_size) = pb_new(&node__synced_copy__descriptor);
-    synced->copy = xstrdup(copy->name);
-    synced->sync = pb_new(&model__copy_sync__descriptor);
-    synced->sync->source = xstrdup(volume_home(record));
-    PB_SET(synced->sync, ms, is_complete ? copy->moment_ms : record->standby->begun_ms);
-    PB_SET(synced->sync, complete, is_complete);
+    Node__NotedCopy *noted = ARRAY_PUSH(c->tasks->noted, c->tasks->n_noted, c->noted_size) = pb_new(&node__noted_copy__descriptor);
+    noted->copy = xstrdup(copy->name);
+    noted->note = (void *)pb_clone(&note.base);
+    noted->note->source = xstrdup(volume_home(record));
   }
 }
 
@@ -372,7 +387,7 @@ Node__VolumeTasks *volume_tasks_of_node(const struct api_cache *cache, const cha
   for (const Model__VolumeRecord *record; (record = api_next(&all));) {
     volume_each_task(cache, record, collect, &c);
     collect_adopted(&c, record);
-    collect_synced(&c, record);
+    collect_notes(&c, record);
   }
   return c.tasks;
 }

@@ -100,9 +100,9 @@ static void volume_row(struct table *t, const json_t *v) {
   else if (*json_text(v, "also_used_on"))
     table_cellf(t, TABLE_RED, "unavailable until you choose: the copy on %s may be outdated, because %s uses another copy", node,
                 json_text(v, "also_used_on"));
-  else if (*json_text(v, "synced_from"))
-    table_cellf(t, TABLE_RED, "unavailable until you choose: the copy on %s may be outdated, because %s has since synced a standby copy", node,
-                json_text(v, "synced_from"));
+  else if (*json_text(v, "later_active_on"))
+    table_cellf(t, TABLE_RED, "unavailable until you choose: the copy on %s may be outdated, because %s has since had the active copy", node,
+                json_text(v, "later_active_on"));
   else if (json_flag(v, "undecided"))
     table_cellf(t, TABLE_RED, "unavailable until you choose: no copy is in use. Run `orcactl status` afterward for the options");
   else if (json_flag(v, "unverified"))

@@ -246,8 +246,10 @@ def timestamp(text):
     return datetime.datetime.fromisoformat(text).timestamp()
 
 
-def restore_state(c):
+def restore_state(c, keep_notes=True):
     c.stop()
+    if not keep_notes:
+        (c.run / "state/agent/copy-notes.json").unlink()
     (c.run / "state/store").rename(c.dir / "store.before")
     store_snapshot(c, "restore")
     (c.run / "keys/apiserver/restored-state").touch()
@@ -279,9 +281,9 @@ def expect_failed_recovery(c, outdated_on):
     return done.stdout
 
 
-def recovery_advice(c):
-    (problem,) = [p for p in c.api("GET", "/api/v1/status").json()["problems"] if p.startswith("volume shop/data is lost")]
-    return re.findall(r"`orcactl ([^`]+)`", problem)
+def recovery_advice(c, state="is lost"):
+    problems = [p for p in c.api("GET", "/api/v1/status").json()["problems"] if p.startswith(f"volume shop/data {state}")]
+    return re.findall(r"`orcactl ([^`]+)`", " ".join(problems))
 
 
 def expect_newer_data_after_first_advice(c):
@@ -309,12 +311,12 @@ def test_a_recovery_does_not_run_a_service_on_a_copy_that_a_backup_supersedes(ou
         write(c, "newer")
         c.ctl("backup", "create", "shop/db")
         c.ctl("backup", "create", "_/cluster")
-        if outdated_copy == "in-use":  # as after the restart of a node that was powered off
+        if outdated_copy == "in-use":  # without its note, as after the restart of a node that was powered off
             c.ctl("volume", "revert", "shop/data", "1", "--yes")
             runs_on(c, "n1")
 
         n2.cut_power()
-        restore_state(c)
+        restore_state(c, keep_notes=outdated_copy == "idle")
         plan = wait_for(lambda: not (state := recovery(c))["waits_for"] and state, 150, every=0.5, message="the plan is final")
         assert [(v["undecided"], v["newer_backup"]) for v in plan["volumes"]] == [(True, "shop.db.1")]
         assert timestamp(plan["state_saved"]) <= saved < timestamp(plan["newer_state_saved"])
@@ -391,12 +393,51 @@ def test_a_recovery_recommends_the_last_sync_after_a_failover_that_the_state_lac
             restore_state(c)
 
         wait_for(lambda: not recovery(c)["waits_for"] and recovery(c)["silent_nodes"] == ["n3"], 150, every=0.5, message="n2 is back")
-        assert "n3 has since synced a standby copy" in expect_failed_recovery(c, outdated_on="n2")
+        assert "n3 has since had the active copy" in expect_failed_recovery(c, outdated_on="n2")
         expect_newer_data_after_first_advice(c)
         assert docker_name(c, "current") == last_sync
-        notes = list(c.run.glob("**/standby-syncs.json"))
-        assert notes
-        wait_for(lambda: all(last_sync.split("-", 2)[2] not in path.read_text() for path in notes), message="the active copy has no note")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
+@pytest.mark.parametrize("returns", ["during-the-hold", "after-the-recovery"])
+def test_a_recovery_notices_a_newer_copy_whose_service_was_stopped(returns):
+    with Cluster() as c:
+        n2, n3 = c.join("n2"), c.join("n3")
+        deploy_on(c, "n2", service(more='volumes = [{ source = "data", target = "/data", replicate = "1s" }]'))
+        write(c, "earlier")
+        c.api("POST", "/api/v1/cluster/nodes/n1/drain")
+        wait_for_syncs(c, "n3", 2)
+        store_snapshot(c, "save")
+
+        with n2.frozen("agent", "proxy"):
+            wait_for(lambda: n2.state() == "unreachable", 60, message="n2 is gone")
+            c.ctl("volume", "failover", "shop/data", "--yes")
+            runs_on(c, "n3")
+            write(c, "newer")
+            c.ctl("stop", "shop/db")
+            wait_for(lambda: len(c.containers("shop/db")) == 1, 60, message="only n2 has a container")
+            n3.stop()
+            restore_state(c)
+
+        if returns == "during-the-hold":
+            n3.start()
+        silent = [] if returns == "during-the-hold" else ["n3"]
+        wait_for(lambda: not recovery(c)["waits_for"] and recovery(c)["silent_nodes"] == silent, 150, every=0.5, message="the plan is final")
+
+        if returns == "during-the-hold":
+            assert "n3 has since had the active copy" in expect_failed_recovery(c, outdated_on="n2")
+            advice = recovery_advice(c)
+        else:
+            c.ctl("backup", "restore", "--all", "--yes", timeout=180)
+            n3.start()
+            advice = wait_for(lambda: recovery_advice(c, "may be outdated"), 60, message="status reports the newer copy")
+            assert c.ctl("status", check=False).stdout.startswith("Not healthy")
+
+        c.ctl(*advice[0].split(), "--yes")
+        runs_on(c, "n3")
+        assert read(c) == "newer"
+        assert not recovery_advice(c, "may be outdated")
 
 
 @pytest.mark.long

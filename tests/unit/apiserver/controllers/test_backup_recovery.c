@@ -556,7 +556,7 @@ static void report_sync(struct world *w, const char *node, const char *source, i
   AUTO_PB Model__NodeStatus *status = (void *)pb_clone(&api_cache_node_status(&w->api.cache, node)->base);
   AUTO_FREE char *key = xasprintf(KEY_NODE_STATUS "%s", node);
 
-  Model__CopySync *sync = status->storage->copies[0]->sync = pb_new(&model__copy_sync__descriptor);
+  Model__CopyNote *sync = status->storage->copies[0]->note = pb_new(&model__copy_note__descriptor);
   sync->source = xstrdup(source);
   PB_SET(sync, ms, ms);
   PB_SET(sync, complete, complete);
@@ -696,6 +696,94 @@ static void test_the_order_of_copies_survives_a_clock_that_is_behind_the_last_sy
   }
 }
 
+static void report_activation(struct world *w, const char *node, int64_t ms) {
+  report_sync(w, node, node, ms, false);
+
+  AUTO_PB Model__NodeStatus *status = (void *)pb_clone(&api_cache_node_status(&w->api.cache, node)->base);
+  AUTO_FREE char *key = xasprintf(KEY_NODE_STATUS "%s", node);
+  PB_SET(status->storage->copies[0]->note, activated, true);
+  put(w, key, &status->base);
+}
+
+static void test_an_idle_copy_that_was_activated_later_ranks_first(void **state) {
+  (void)state;
+  static const struct {
+    Model__CopyRole role;
+    int64_t since_ms;
+  } cases[] = {{MODEL__COPY_ROLE__COPY_STANDBY, T0},
+               {MODEL__COPY_ROLE__COPY_NEW, T0},
+               {MODEL__COPY_ROLE__COPY_OLD, T0 - DAY},
+               {MODEL__COPY_ROLE__COPY_OLD, T0 + 9 * DAY}};
+
+  for (size_t i = 0; i < 2 * sizeof cases / sizeof *cases; i++) {
+    struct world *w = held(i % 2);
+    put_second_copy(w, cases[i / 2].role, cases[i / 2].since_ms, 0);
+    use_copy_on(w, "n2");
+    report_activation(w, "n1", T0 + 5 * DAY);
+
+    assert_true(volume_hold_outcome(&w->api.cache, data(w)).undecided);
+    assert_true(rank_after_release(w, 2) > T0 + 5 * DAY && rank_after_release(w, 1) < T0 + 5 * DAY);
+    assert_int_not_equal(volume_copy(data(w), 2)->doubt, MODEL__COPY_DOUBT__DOUBT_INCOMPLETE);
+    world_free(w);
+  }
+}
+
+static void test_a_revert_after_another_nodes_backup_is_kept(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  use_copy_on(w, "n2");
+  put_untracked_copy(w, "n1", "-1-2-shop.data");
+  report_activation(w, "n1", T0 + 4 * DAY);
+  put_found_backup(w, 5, "n1");
+  report_activation(w, "n2", T0 + 6 * DAY);
+
+  assert_false(volume_hold_outcome(&w->api.cache, data(w)).undecided);
+  world_free(w);
+}
+
+static void test_a_backup_replaces_a_lost_copy_only_if_it_is_newer_than_the_standby(void **state) {
+  (void)state;
+  for (int newer = 0; newer < 2; newer++) {
+    struct world *w = held(false);
+    put_standby(w, 0);
+    put_found_backup(w, 5, "n2");
+    report_sync(w, "n1", "n2", T0 + (newer ? 4 : 6) * DAY, true);
+
+    assert_int_equal(volume_hold_outcome(&w->api.cache, data(w)).undecided, !newer);
+    world_free(w);
+  }
+}
+
+static void test_an_unreachable_standby_ranks_below_a_later_one_unless_it_was_the_source(void **state) {
+  (void)state;
+  for (int source = 0; source < 2; source++) {
+    struct world *w = held(false);
+    put_standby(w, 0);
+    put_node(w, "n1", false, NULL);
+    put_untracked_copy(w, "n3", "-2-3-shop.data");
+    report_sync(w, "n3", source ? "n1" : "n2", T0 + 5 * DAY, true);
+
+    assert_int_equal(rank_after_release(w, 2) > rank_after_release(w, 3), source);
+    world_free(w);
+  }
+}
+
+static void test_a_copy_that_returns_after_the_hold_can_outdate_the_active_one(void **state) {
+  (void)state;
+  for (int later = 0; later < 2; later++) {
+    struct world *w = held(false);
+    put_untracked_copy(w, "n1", "-1-2-shop.data");
+    use_copy_on(w, "n1");
+    report_activation(w, "n1", T0 + 5 * DAY);
+    assert_int_equal(date_after_release(w, 2), T0 + 5 * DAY);
+
+    put_untracked_copy(w, "n3", "-2-3-shop.data");
+    report_activation(w, "n3", T0 + (later ? 6 : 4) * DAY);
+    assert_int_equal(copy_outdates_active(&w->api.cache, data(w), volume_copy(data(w), 3)), later);
+    world_free(w);
+  }
+}
+
 static void test_the_hold_dates_the_state_by_its_own_records(void **state) {
   (void)state;
   for (int64_t event_ms = T0 - HOUR; event_ms <= T0 + HOUR; event_ms += 2 * HOUR) {
@@ -757,6 +845,11 @@ int main(void) {
       cmocka_unit_test(test_a_copy_without_a_note_ranks_below_the_complete_sync_on_its_node),
       cmocka_unit_test(test_a_copy_in_use_is_kept_if_its_own_node_completed_the_last_sync),
       cmocka_unit_test(test_the_order_of_copies_survives_a_clock_that_is_behind_the_last_sync),
+      cmocka_unit_test(test_an_idle_copy_that_was_activated_later_ranks_first),
+      cmocka_unit_test(test_a_revert_after_another_nodes_backup_is_kept),
+      cmocka_unit_test(test_a_backup_replaces_a_lost_copy_only_if_it_is_newer_than_the_standby),
+      cmocka_unit_test(test_an_unreachable_standby_ranks_below_a_later_one_unless_it_was_the_source),
+      cmocka_unit_test(test_a_copy_that_returns_after_the_hold_can_outdate_the_active_one),
       cmocka_unit_test(test_the_hold_dates_the_state_by_its_own_records),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

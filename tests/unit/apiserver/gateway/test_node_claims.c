@@ -59,15 +59,15 @@ static void an_invalid_sync_note_is_dropped(void **state) {
     Model__NodeVolumes storage = MODEL__NODE_VOLUMES__INIT;
     Model__FoundCopy *copy = pb_new(&model__found_copy__descriptor);
     copy->name = xstrdup("shop.data");
-    copy->sync = pb_new(&model__copy_sync__descriptor);
-    copy->sync->source = xstrdup(cases[i].source);
-    PB_SET(copy->sync, ms, cases[i].ms);
+    copy->note = pb_new(&model__copy_note__descriptor);
+    copy->note->source = xstrdup(cases[i].source);
+    PB_SET(copy->note, ms, cases[i].ms);
     storage.copies = &copy;
     storage.n_copies = 1;
 
     node_check_volumes(&storage);
     assert_int_equal(storage.n_copies, 1);
-    assert_int_equal(copy->sync != NULL, cases[i].valid);
+    assert_int_equal(copy->note != NULL, cases[i].valid);
     pb_free(copy);
   }
 }

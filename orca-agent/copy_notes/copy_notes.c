@@ -1,4 +1,4 @@
-#include "orca-agent/standby/sync_notes.h"
+#include "orca-agent/copy_notes/copy_notes.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -17,7 +17,7 @@
 
 #define FILE_MAX ((size_t)8 << 20)
 
-struct sync_notes {
+struct copy_notes {
   struct agent_context *agent;
   json_t *by_copy;
   json_t *retracted; /* its keys are the copies that only the file may still mark as complete */
@@ -33,15 +33,15 @@ struct sync_notes {
 
 /* Missing notes are safe, but outdated ones are not. */
 static void on_write_failed(void *arg, const struct err *err) {
-  struct sync_notes *notes = arg;
-  log_warn("failed to save the notes of standby syncs", "error", err->msg);
+  struct copy_notes *notes = arg;
+  log_warn("failed to save the notes of volume copies", "error", err->msg);
 
   if (unlink(notes->file.path) < 0 && errno != ENOENT)
     err_errno(&notes->failure, errno, "cannot update %s", notes->file.path);
 }
 
 static void on_file_idle(void *arg) {
-  struct sync_notes *notes = arg;
+  struct copy_notes *notes = arg;
   if (notes->file.error.code == ERR_NONE) /* only an earlier write has failed */
     notes->failure.code = ERR_NONE;
   if (notes->failure.code == ERR_NONE)
@@ -50,7 +50,7 @@ static void on_file_idle(void *arg) {
   notes->on_saved(notes->arg);
 }
 
-static void save(struct sync_notes *notes) {
+static void save(struct copy_notes *notes) {
   if (!notes->changed && notes->failure.code == ERR_NONE)
     return;
 
@@ -71,21 +71,21 @@ static json_t *load(const char *path) {
     return TAKE(loaded);
 
   if (err.sys_errno != ENOENT)
-    log_warn("failed to read the notes of standby syncs", "file", path, "error", err.msg);
+    log_warn("failed to read the notes of volume copies", "file", path, "error", err.msg);
   return allocated(json_object());
 }
 
-struct sync_notes *sync_notes_open(struct agent_context *agent, void (*on_saved)(void *arg), void *arg) {
-  AUTO_FREE char *path = xasprintf("%s/standby-syncs.json", files_dir(agent->files));
-  struct sync_notes *notes = xmalloc(sizeof *notes);
-  *notes = (struct sync_notes){.agent = agent, .by_copy = load(path), .retracted = allocated(json_object()), .on_saved = on_saved, .arg = arg};
+struct copy_notes *copy_notes_open(struct agent_context *agent, void (*on_saved)(void *arg), void *arg) {
+  AUTO_FREE char *path = xasprintf("%s/copy-notes.json", files_dir(agent->files));
+  struct copy_notes *notes = xmalloc(sizeof *notes);
+  *notes = (struct copy_notes){.agent = agent, .by_copy = load(path), .retracted = allocated(json_object()), .on_saved = on_saved, .arg = arg};
 
   background_file_init(&notes->file, agent->loop, path, on_write_failed, notes);
   notes->file.idle = on_file_idle;
   return notes;
 }
 
-void sync_notes_close(struct sync_notes *notes) {
+void copy_notes_close(struct copy_notes *notes) {
   if (!notes)
     return;
 
@@ -95,26 +95,27 @@ void sync_notes_close(struct sync_notes *notes) {
   free(notes);
 }
 
-int sync_notes_permit_write(const struct sync_notes *notes, const char *copy, struct err *err) {
+int copy_notes_permit_write(const struct copy_notes *notes, const char *copy, struct err *err) {
   if (!notes || !json_object_get(notes->retracted, copy))
     return 0;
   if (notes->failure.code != ERR_NONE)
     return err_set(err, ERR_IO, "%s", notes->failure.msg);
-  return err_set(err, ERR_BUSY, "the notes of standby syncs are being saved");
+  return err_set(err, ERR_BUSY, "the notes of volume copies are being saved");
 }
 
 /* ---- single notes ---- */
 
-Model__CopySync *sync_notes_get(const struct sync_notes *notes, const char *copy) {
-  const json_t *note = notes ? json_object_get(notes->by_copy, copy) : NULL;
-  if (!spec_name_valid(json_text(note, "source")))
+Model__CopyNote *copy_notes_get(const struct copy_notes *notes, const char *copy) {
+  const json_t *stored = notes ? json_object_get(notes->by_copy, copy) : NULL;
+  if (!spec_name_valid(json_text(stored, "source")))
     return NULL;
 
-  Model__CopySync *sync = pb_new(&model__copy_sync__descriptor);
-  sync->source = xstrdup(json_text(note, "source"));
-  PB_SET(sync, ms, json_int(note, "ms"));
-  PB_SET(sync, complete, json_flag(note, "complete"));
-  return sync;
+  Model__CopyNote *note = pb_new(&model__copy_note__descriptor);
+  note->source = xstrdup(json_text(stored, "source"));
+  PB_SET(note, ms, json_int(stored, "ms"));
+  PB_SET(note, complete, json_flag(stored, "complete"));
+  PB_SET(note, activated, json_flag(stored, "activated"));
+  return note;
 }
 
 static int compare_name(const void *name, const void *found) {
@@ -127,7 +128,7 @@ static Model__FoundCopy *listed_copy(const Model__NodeVolumes *storage, const ch
 }
 
 /* Takes the note. NULL deletes the copy's note. */
-static void set_note(struct sync_notes *notes, const char *copy, json_t *note) {
+static void set_note(struct copy_notes *notes, const char *copy, json_t *note) {
   const json_t *before = json_object_get(notes->by_copy, copy);
   if (!before && !note)
     return;
@@ -141,14 +142,14 @@ static void set_note(struct sync_notes *notes, const char *copy, json_t *note) {
     json_object_del(notes->by_copy, copy);
   notes->changed = true;
 
-  /* Only a recovery reads the notes, and it gets a whole status. A change therefore does not trigger a report. */
+  /* The masters need the notes only after a recovery, and then get a whole status. A change therefore does not trigger a report. */
   if (found) {
-    pb_free(found->sync);
-    found->sync = sync_notes_get(notes, found->name);
+    pb_free(found->note);
+    found->note = copy_notes_get(notes, found->name);
   }
 }
 
-void sync_notes_delete(struct sync_notes *notes, const char *copy) {
+void copy_notes_delete(struct copy_notes *notes, const char *copy) {
   if (!notes)
     return;
 
@@ -158,13 +159,16 @@ void sync_notes_delete(struct sync_notes *notes, const char *copy) {
 
 /* ---- the masters' orders ---- */
 
-/* The time identifies a sync. Its source is not compared, because the masters send the volume's present node, which a move changes. */
-static void follow_sync(struct sync_notes *notes, const char *copy, const Model__CopySync *sync) {
-  const json_t *noted = json_object_get(notes->by_copy, copy);
-  if (noted && json_int(noted, "ms") == sync->ms && json_flag(noted, "complete") == (bool)sync->complete)
+/* The source is not compared, because the masters send the volume's present node, which a move changes. */
+static void follow_note(struct copy_notes *notes, const char *copy, const Model__CopyNote *note) {
+  const json_t *stored = json_object_get(notes->by_copy, copy);
+  bool is_same_kind = json_flag(stored, "complete") == (bool)note->complete && json_flag(stored, "activated") == (bool)note->activated;
+  if (stored && is_same_kind && json_int(stored, "ms") == note->ms)
     return;
 
-  set_note(notes, copy, allocated(json_pack("{s:s, s:I, s:b}", "source", sync->source, "ms", (json_int_t)sync->ms, "complete", sync->complete)));
+  set_note(notes, copy,
+           allocated(json_pack("{s:s, s:I, s:b, s:b}", "source", note->source, "ms", (json_int_t)note->ms, "complete", note->complete, "activated",
+                               note->activated)));
 }
 
 static bool may_change_copy(const Node__VolumeTask *task) {
@@ -172,40 +176,40 @@ static bool may_change_copy(const Node__VolumeTask *task) {
 }
 
 /* The target of a first sync is not listed until that sync creates it. */
-static void delete_notes_of_missing_copies(struct sync_notes *notes, const json_t *synced) {
+static void delete_notes_of_missing_copies(struct copy_notes *notes, const json_t *ordered) {
   const Model__NodeVolumes *storage = notes->agent->node.storage;
   const char *copy;
   json_t *note;
   void *next;
 
   json_object_foreach_safe(notes->by_copy, next, copy, note) {
-    if (storage->listed && !json_object_get(synced, copy) && !listed_copy(storage, copy))
+    if (storage->listed && !json_object_get(ordered, copy) && !listed_copy(storage, copy))
       set_note(notes, copy, NULL);
   }
 }
 
-void sync_notes_follow(struct sync_notes *notes, const Node__VolumeTasks *orders) {
+void copy_notes_follow(struct copy_notes *notes, const Node__VolumeTasks *orders) {
   if (!notes || !orders)
     return;
 
-  AUTO_JSON json_t *synced = allocated(json_object());
-  for (size_t i = 0; i < orders->n_synced; i++) {
-    const Node__SyncedCopy *order = orders->synced[i];
-    if (!order->sync || !spec_name_valid(PB_STR(order->sync->source)) || !volume_copy_name_valid(PB_STR(order->copy))) {
-      log_warn("rejected a message from the master", "error", "invalid standby sync");
+  AUTO_JSON json_t *ordered = allocated(json_object());
+  for (size_t i = 0; i < orders->n_noted; i++) {
+    const Node__NotedCopy *order = orders->noted[i];
+    if (!order->note || !spec_name_valid(PB_STR(order->note->source)) || !volume_copy_name_valid(PB_STR(order->copy))) {
+      log_warn("rejected a message from the master", "error", "invalid note for a volume copy");
       continue;
     }
 
-    json_object_set_new(synced, order->copy, json_true());
-    follow_sync(notes, order->copy, order->sync);
+    json_object_set_new(ordered, order->copy, json_true());
+    follow_note(notes, order->copy, order->note);
   }
 
   for (size_t i = 0; i < orders->n_tasks; i++) {
     const char *copy = PB_STR(orders->tasks[i]->copy);
-    if (may_change_copy(orders->tasks[i]) && !json_object_get(synced, copy))
+    if (may_change_copy(orders->tasks[i]) && !json_object_get(ordered, copy))
       set_note(notes, copy, NULL);
   }
 
-  delete_notes_of_missing_copies(notes, synced);
+  delete_notes_of_missing_copies(notes, ordered);
   save(notes);
 }

@@ -1,4 +1,4 @@
-/* Which notes the agent keeps about standby syncs. */
+/* Which notes the agent keeps about volume copies. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,8 +10,8 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/file.h"
+#include "orca-agent/copy_notes/copy_notes.h"
 #include "orca-agent/files.h"
-#include "orca-agent/standby/sync_notes.h"
 #include "tests/lib/folder.h"
 
 #define COPY "-1-2-shop.data"
@@ -19,7 +19,7 @@
 struct rig {
   char directory[FOLDER_MAX];
   struct agent_context agent;
-  struct sync_notes *notes;
+  struct copy_notes *notes;
   bool saved;
 };
 
@@ -47,13 +47,13 @@ static int setup(void **state) {
   Model__FoundCopy *found = ARRAY_PUSH(storage->copies, storage->n_copies, size) = pb_new(&model__found_copy__descriptor);
   found->name = xstrdup(COPY);
 
-  rig->notes = sync_notes_open(&rig->agent, on_saved, rig);
+  rig->notes = copy_notes_open(&rig->agent, on_saved, rig);
   return 0;
 }
 
 static int teardown(void **state) {
   AUTO_FREE struct rig *rig = *state;
-  sync_notes_close(rig->notes);
+  copy_notes_close(rig->notes);
   loop_free(rig->agent.loop);
   pb_free(rig->agent.node.storage);
   files_close(rig->agent.files);
@@ -62,28 +62,28 @@ static int teardown(void **state) {
 }
 
 static void add_sync(Node__VolumeTasks *orders, const char *copy, const char *source, int64_t ms, bool complete) {
-  size_t size = orders->n_synced;
-  Node__SyncedCopy *synced = ARRAY_PUSH(orders->synced, orders->n_synced, size) = pb_new(&node__synced_copy__descriptor);
+  size_t size = orders->n_noted;
+  Node__NotedCopy *synced = ARRAY_PUSH(orders->noted, orders->n_noted, size) = pb_new(&node__noted_copy__descriptor);
   synced->copy = xstrdup(copy);
-  synced->sync = pb_new(&model__copy_sync__descriptor);
-  synced->sync->source = xstrdup(source);
-  PB_SET(synced->sync, ms, ms);
-  PB_SET(synced->sync, complete, complete);
+  synced->note = pb_new(&model__copy_note__descriptor);
+  synced->note->source = xstrdup(source);
+  PB_SET(synced->note, ms, ms);
+  PB_SET(synced->note, complete, complete);
 }
 
 static void send_sync(struct rig *rig, const char *source, int64_t ms, bool complete) {
   AUTO_PB Node__VolumeTasks *orders = pb_new(&node__volume_tasks__descriptor);
   add_sync(orders, COPY, source, ms, complete);
-  sync_notes_follow(rig->notes, orders);
+  copy_notes_follow(rig->notes, orders);
 }
 
 static void expect_note(const struct rig *rig, const char *source, int64_t ms, bool complete) {
-  AUTO_PB Model__CopySync *noted = sync_notes_get(rig->notes, COPY);
+  AUTO_PB Model__CopyNote *noted = copy_notes_get(rig->notes, COPY);
   assert_non_null(noted);
   assert_string_equal(noted->source, source);
   assert_int_equal(noted->ms, ms);
   assert_int_equal(noted->complete, complete);
-  assert_true(pb_equal(&noted->base, &rig->agent.node.storage->copies[0]->sync->base));
+  assert_true(pb_equal(&noted->base, &rig->agent.node.storage->copies[0]->note->base));
 }
 
 static void test_a_move_does_not_change_the_source_of_an_earlier_sync(void **state) {
@@ -109,13 +109,13 @@ static void test_only_a_task_that_may_change_the_copy_deletes_its_note(void **st
   send_sync(rig, "n2", 1000, true);
 
   PB_SET(&task, kind, NODE__VOLUME_TASK_KIND__TASK_READ);
-  sync_notes_follow(rig->notes, &orders);
+  copy_notes_follow(rig->notes, &orders);
   expect_note(rig, "n2", 1000, true);
 
   PB_SET(&task, kind, NODE__VOLUME_TASK_KIND__TASK_WRITE);
-  sync_notes_follow(rig->notes, &orders);
-  assert_null(sync_notes_get(rig->notes, COPY));
-  assert_null(rig->agent.node.storage->copies[0]->sync);
+  copy_notes_follow(rig->notes, &orders);
+  assert_null(copy_notes_get(rig->notes, COPY));
+  assert_null(rig->agent.node.storage->copies[0]->note);
 }
 
 static void test_a_complete_copy_is_overwritten_only_after_the_file_has_changed(void **state) {
@@ -125,35 +125,35 @@ static void test_a_complete_copy_is_overwritten_only_after_the_file_has_changed(
   wait_until_saved(rig);
 
   send_sync(rig, "n2", 2000, false);
-  assert_int_equal(sync_notes_permit_write(rig->notes, "-1-3-shop.other", &err), 0);
-  assert_int_equal(sync_notes_permit_write(rig->notes, COPY, &err), -1);
+  assert_int_equal(copy_notes_permit_write(rig->notes, "-1-3-shop.other", &err), 0);
+  assert_int_equal(copy_notes_permit_write(rig->notes, COPY, &err), -1);
   assert_int_equal(err.code, ERR_BUSY);
 
   wait_until_saved(rig);
-  assert_int_equal(sync_notes_permit_write(rig->notes, COPY, &err), 0);
+  assert_int_equal(copy_notes_permit_write(rig->notes, COPY, &err), 0);
 
-  sync_notes_close(rig->notes);
-  rig->notes = sync_notes_open(&rig->agent, on_saved, rig);
+  copy_notes_close(rig->notes);
+  rig->notes = copy_notes_open(&rig->agent, on_saved, rig);
   expect_note(rig, "n2", 2000, false);
 }
 
 static void test_a_sync_fails_while_the_file_can_be_neither_replaced_nor_deleted(void **state) {
   struct rig *rig = *state;
   struct err err;
-  AUTO_FREE char *path = xasprintf("%s/standby-syncs.json", files_dir(rig->agent.files));
+  AUTO_FREE char *path = xasprintf("%s/copy-notes.json", files_dir(rig->agent.files));
   assert_int_equal(file_mkdir_p(path, 0700, &err), 0);
 
   send_sync(rig, "n2", 1000, true);
   wait_until_saved(rig);
   send_sync(rig, "n2", 2000, false);
   wait_until_saved(rig);
-  assert_int_equal(sync_notes_permit_write(rig->notes, COPY, &err), -1);
+  assert_int_equal(copy_notes_permit_write(rig->notes, COPY, &err), -1);
   assert_int_equal(err.code, ERR_IO);
 
   assert_int_equal(file_remove_tree(path), 0);
   send_sync(rig, "n2", 2000, false);
   wait_until_saved(rig);
-  assert_int_equal(sync_notes_permit_write(rig->notes, COPY, &err), 0);
+  assert_int_equal(copy_notes_permit_write(rig->notes, COPY, &err), 0);
 }
 
 static void test_the_note_of_a_missing_copy_is_deleted_after_a_whole_list(void **state) {
@@ -162,13 +162,13 @@ static void test_the_note_of_a_missing_copy_is_deleted_after_a_whole_list(void *
   AUTO_PB Node__VolumeTasks *orders = pb_new(&node__volume_tasks__descriptor);
   add_sync(orders, COPY, "n2", 1000, true);
   add_sync(orders, "-1-3-shop.other", "n2", 1000, true);
-  sync_notes_follow(rig->notes, orders);
+  copy_notes_follow(rig->notes, orders);
 
   for (int listed = 0; listed < 2; listed++) {
     PB_SET(rig->agent.node.storage, listed, listed);
-    sync_notes_follow(rig->notes, &nothing);
+    copy_notes_follow(rig->notes, &nothing);
 
-    AUTO_PB Model__CopySync *noted = sync_notes_get(rig->notes, "-1-3-shop.other");
+    AUTO_PB Model__CopyNote *noted = copy_notes_get(rig->notes, "-1-3-shop.other");
     assert_int_equal(noted == NULL, listed);
     expect_note(rig, "n2", 1000, true);
   }
