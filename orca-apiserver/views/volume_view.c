@@ -15,9 +15,10 @@
 #include "orca-apiserver/state/backups/archived_databases.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/backups/backup_state.h"
-#include "orca-apiserver/state/backups/copy_evidence.h"
 #include "orca-apiserver/state/members.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/seed_versions.h"
+#include "orca-apiserver/state/volumes/volume_late_copy.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 #include "orca-apiserver/views/recovery_health.h"
 #include "orca-apiserver/views/standby_view.h"
@@ -338,12 +339,26 @@ static struct recovery_option old_copy_option(const Model__VolumeCopy *copy, con
   return (struct recovery_option){volume_old_copy_rank(copy), text};
 }
 
-static struct recovery_option backup_option(const Model__Backup *backup, const char *kind) {
+/* Returns another volume in the backup that has its data, or NULL. */
+static const char *intact_volume(const struct api_cache *cache, const Model__Backup *backup, const Model__VolumeRecord *record) {
+  for (size_t i = 0; i < backup->n_volumes; i++) {
+    const Model__VolumeRecord *other = volume_get(cache, record->project, backup->volumes[i], PB_STR(record->slot), NULL);
+    if (other != record && volume_exists(other) && volume_is_reachable(cache, other) && !volume_is_placeholder(other))
+      return other->name;
+  }
+  return NULL;
+}
+
+static struct recovery_option backup_option(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__Backup *backup,
+                                            const char *kind) {
   char id[BACKUP_ID_MAX], time[32];
   backup_id(backup, id);
   minute_text(backup->ended_ms, time);
 
-  char *text = xasprintf(" `orcactl backup restore %s` restores the %s from %s.", id, kind, time);
+  const char *intact = volume_is_undecided(record) ? intact_volume(cache, backup, record) : NULL;
+  char *text = intact ? xasprintf(" `orcactl backup restore %s --volume %s` restores the %s from %s, and leaves volume %s as it is.", id,
+                                  record->name, kind, time, intact)
+                      : xasprintf(" `orcactl backup restore %s` restores the %s from %s.", id, kind, time);
   return (struct recovery_option){backup->requested_ms ? backup->requested_ms : backup->ended_ms, text};
 }
 
@@ -360,11 +375,11 @@ static void print_recovery_options(const struct api_cache *cache, const Model__V
     if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_OLD && node_can_work(cache, PB_STR(record->copies[i]->node)))
       options[count++] = old_copy_option(record->copies[i], id);
   if (backup)
-    options[count++] = backup_option(backup, "backup");
+    options[count++] = backup_option(cache, record, backup, "backup");
 
   qsort(options, count, sizeof *options, newest_data_first);
   if (partial)
-    options[count++] = backup_option(partial, "partial backup");
+    options[count++] = backup_option(cache, record, partial, "partial backup");
 
   for (size_t i = 0; i < count; i++) {
     buf_printf(text, "%s", options[i].text);
@@ -388,20 +403,17 @@ static void way_back(const struct api_cache *cache, const Model__VolumeRecord *r
   buf_printf(text, " `orcactl volume reset %s` replaces it with an empty volume.", id);
 }
 
-static void report_newer_copy(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, struct health_summary *h,
-                              struct api_json *problems) {
-  for (size_t i = 0; record->state == STATE(READY) && i < record->n_copies; i++) {
-    const Model__VolumeCopy *copy = record->copies[i];
-    if (!copy_outdates_active(cache, record, copy))
-      continue;
+static void report_late_copy(const struct api_cache *cache, const Model__VolumeRecord *record, const char *id, struct health_summary *h,
+                             struct api_json *problems) {
+  const Model__VolumeCopy *copy = volume_late_copy(cache, record);
+  if (!copy)
+    return;
 
-    AUTO_FREE char *text =
-        xasprintf("volume %s may be outdated: copy %u on %s has data that the recovery could not see. `orcactl volume revert %s %u` "
-                  "activates that copy and keeps the present data as an old copy. `orcactl volume rm %s --copy %u` deletes it.",
-                  id, copy->number, copy->node, id, copy->number, id, copy->number);
-    health_summary_add(h, HEALTH_WRONG + 10, "volume %s may be outdated", id);
-    api_json_str(problems, NULL, text);
-  }
+  AUTO_FREE char *text = xasprintf("volume %s may be outdated: copy %u on %s has data that the recovery could not see. `orcactl volume revert %s %u` "
+                                   "activates it, and keeps the present data as an old copy. `orcactl volume rm %s --copy %u` deletes copy %u.",
+                                   id, copy->number, copy->node, id, copy->number, id, copy->number, copy->number);
+  health_summary_add(h, HEALTH_WRONG + 10, "volume %s may be outdated", id);
+  api_json_str(problems, NULL, text);
 }
 
 void volume_health(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t now_ms, struct health_summary *h,
@@ -428,7 +440,7 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
     api_json_str(problems, NULL, text);
   }
 
-  report_newer_copy(cache, record, id, h, problems);
+  report_late_copy(cache, record, id, h, problems);
   standby_health(cache, record, now_ms, h, problems);
   if (!lost && !away)
     return;

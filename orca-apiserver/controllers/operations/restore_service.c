@@ -59,7 +59,8 @@ static bool lacks_volume(const struct api_view *view, Model__OperationStep *step
 
     char id[VOLUME_ID_MAX];
     volume_record_id(id, volume);
-    operation_set_step(step, OPERATION(RUNNING), "no reachable node has its volume %s: run `orcactl status` for recovery options", id);
+    const char *cause = volume_is_undecided(volume) ? "choose the data of its volume" : "no reachable node has its volume";
+    operation_set_step(step, OPERATION(RUNNING), "%s %s: run `orcactl status` for recovery options", cause, id);
     return true;
   }
   return false;

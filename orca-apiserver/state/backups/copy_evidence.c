@@ -28,9 +28,13 @@ bool copy_is_in_use(const struct api_cache *cache, const Model__VolumeCopy *copy
   return copy_is_candidate(cache, copy) && copy_reported(cache, copy)->in_use;
 }
 
-bool copy_is_untracked(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+static bool was_found_during_hold(const struct api_cache *cache, const Model__VolumeCopy *copy) {
   const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
-  return copy->role == MODEL__COPY_ROLE__COPY_OLD && !copy_is_snapshot(copy) && state && copy->since_ms >= state->held_ms;
+  return state && copy->since_ms >= state->held_ms;
+}
+
+bool copy_is_untracked(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  return copy->role == MODEL__COPY_ROLE__COPY_OLD && !copy_is_snapshot(copy) && was_found_during_hold(cache, copy);
 }
 
 int64_t copy_created_ms(const Model__VolumeCopy *copy) {
@@ -52,7 +56,8 @@ const Model__CopyNote *copy_last_sync(const struct api_cache *cache, const Model
 int64_t copy_activated_ms(const struct api_cache *cache, const Model__VolumeCopy *copy) {
   const Model__CopyNote *note = copy_note(cache, copy);
   int64_t noted_ms = note && note->activated ? note->ms : 0;
-  return copy->role == MODEL__COPY_ROLE__COPY_CURRENT ? MAX(noted_ms, copy->since_ms) : noted_ms;
+  bool is_recorded = copy->role == MODEL__COPY_ROLE__COPY_CURRENT && !was_found_during_hold(cache, copy);
+  return is_recorded ? MAX(noted_ms, copy->since_ms) : noted_ms;
 }
 
 int64_t copy_replaced_ms(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
@@ -64,14 +69,6 @@ int64_t copy_replaced_ms(const struct api_cache *cache, const Model__VolumeRecor
       replaced_ms = MIN(replaced_ms, other_ms);
   }
   return replaced_ms;
-}
-
-bool copy_outdates_active(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
-  const Model__VolumeCopy *current = volume_current(record);
-  const Model__CopyNote *note = copy->role == MODEL__COPY_ROLE__COPY_OLD ? copy_note(cache, copy) : NULL;
-  if (!note || !current || !volume_can_be_superseded(record) || note->ms <= current->since_ms)
-    return false;
-  return note->activated || (note->complete && strcmp(PB_STR(note->source), PB_STR(current->node)) != 0);
 }
 
 const Model__CopyNote *node_last_complete_sync(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node) {

@@ -1,5 +1,4 @@
-/* What nodes and backups reveal about a volume's copies that a restored state lacks. Pointers are borrowed from the cache.
- * Threads: pure functions. */
+/* What nodes and backups reveal about a volume's copies while the cluster is held. Pointers are borrowed from the cache. Threads: pure functions. */
 #ifndef ORCA_APISERVER_BACKUP_COPY_EVIDENCE_H
 #define ORCA_APISERVER_BACKUP_COPY_EVIDENCE_H
 
@@ -25,9 +24,6 @@ int64_t copy_activated_ms(const struct api_cache *cache, const Model__VolumeCopy
 
 /* Returns the first known activation of another copy after that, or INT64_MAX. */
 int64_t copy_replaced_ms(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy);
-
-/* Returns whether an old copy has data from a later activation than the active copy's. Its node was unreachable during a recovery. */
-bool copy_outdates_active(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy);
 
 /* Returns the newest complete sync into one of the volume's copies on the node, or NULL. node NULL: on any node. */
 const Model__CopyNote *node_last_complete_sync(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node);

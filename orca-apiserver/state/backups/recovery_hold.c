@@ -12,7 +12,6 @@
 
 #define ROLE(name) MODEL__COPY_ROLE__COPY_##name
 #define DOUBT(name) MODEL__COPY_DOUBT__DOUBT_##name
-#define REASON_UNDECIDED "no copy is in use, and the restored state cannot tell which data is the newest"
 #define ORDER_MARGIN_MS 1000 /* exceeds the differences that order copies */
 
 /* ---- the start of the hold ---- */
@@ -88,7 +87,9 @@ static bool may_be_newer(const struct api_cache *cache, const Model__VolumeRecor
   bool home_answers = current && !node_is_gone(cache, current->node);
   if (home_answers || copy->role == ROLE(NEW) || copy_is_untracked(cache, copy))
     return true;
-  return has_later_activation(cache, copy) || has_sync_after_backup(cache, record, copy);
+
+  bool is_newer_than_backup = has_later_activation(cache, copy) && !volume_trace_elsewhere(cache, record, copy, TRACE_ANY).backup;
+  return is_newer_than_backup || has_sync_after_backup(cache, record, copy);
 }
 
 /* The state cannot tell that a volume deployed after it is shared. */
@@ -109,9 +110,9 @@ static const char *other_user_node(const struct api_cache *cache, const Model__V
 
 /* A node that was powered off restarts its containers on a copy that has been replaced. */
 static struct volume_use_trace superseding_trace(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
-  /* A failover or move may have followed the last backup. It would have started a new sync at once. */
+  /* An undated failover or move may have followed the last backup. It would have started a new sync at once. */
   bool was_active = copy->role == ROLE(CURRENT) || (copy->role == ROLE(OLD) && !copy_is_untracked(cache, copy));
-  return volume_trace_elsewhere(cache, record, copy, was_active ? TRACE_ANY : TRACE_NOTE);
+  return volume_trace_elsewhere(cache, record, copy, was_active || copy_activated_ms(cache, copy) ? TRACE_ANY : TRACE_NOTE);
 }
 
 /* Prefers the copy that a container uses. The user must choose if several nodes use a copy, or if none does and several copies may be the newest. */
@@ -214,7 +215,7 @@ static bool was_activated(const struct api_cache *cache, const Model__VolumeCopy
 static int64_t activated_copy_end_ms(const struct dating *dating, const Model__VolumeCopy *copy) {
   const Model__VolumeRecord *record = dating->record;
   struct volume_use_trace later = superseding_trace(dating->cache, record, copy);
-  if (later.node && !later.backup)
+  if (later.node && (!later.backup || has_later_activation(dating->cache, copy)))
     return later.ms - 1;
 
   for (size_t i = 0; i < record->n_copies; i++)
@@ -318,22 +319,13 @@ static void drop_work(Model__VolumeRecord *record) {
   record->standby = NULL;
 }
 
-/* The true time of the activation lets copy_outdates_active() judge the copies of nodes that return later. */
-static void keep_active(struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeCopy *before) {
-  int64_t activated_ms = copy_activated_ms(edit->cache, before);
-  volume_set_role(edit, record, before->number, ROLE(CURRENT), false);
-
-  Model__VolumeCopy *copy = PB_BORROW(volume_current(record));
-  assert(copy);
-  if (activated_ms)
-    copy->since_ms = activated_ms;
-}
-
 static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *cached) {
   const Model__VolumeCopy *current = volume_current(cached);
   const struct volume_outcome outcome = choose_copy(edit->cache, cached);
   bool replaces_current = outcome.undecided || (outcome.copy && outcome.copy != current);
-  if (!replaces_current && !has_pending_work(cached))
+  int64_t activated_ms = outcome.copy ? copy_activated_ms(edit->cache, outcome.copy) : 0;
+  bool was_reactivated = outcome.copy && activated_ms > outcome.copy->since_ms;
+  if (!replaces_current && !was_reactivated && !has_pending_work(cached))
     return;
 
   Model__VolumeRecord *record = volume_edit_record(edit, cached);
@@ -352,14 +344,19 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
 
   if (outcome.undecided) {
     bool is_superseded = outcome.later_use.node || outcome.also_used_on;
-    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, is_superseded ? VOLUME_REASON_SUPERSEDED : REASON_UNDECIDED);
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, is_superseded ? VOLUME_REASON_SUPERSEDED : VOLUME_REASON_UNDECIDED);
   } else if (replaces_current) {
-    keep_active(edit, record, outcome.copy);
+    volume_set_role(edit, record, outcome.copy->number, ROLE(CURRENT), false);
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
     volume_edit_event(edit, record, "warn", "volume.kept", "keeps copy %u on %s active, because it is in use", outcome.copy->number, outcome.node);
   } else if (!volume_exists(record) && has_candidates) {
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, VOLUME_REASON_UNCONFIRMED);
   }
+
+  /* volume_late_copy() compares the notes of other copies with this time. */
+  Model__VolumeCopy *kept = PB_BORROW(volume_current(record));
+  if (kept && activated_ms && (replaces_current || was_reactivated))
+    PB_SET(kept, since_ms, activated_ms);
 }
 
 void volumes_release_cluster(struct volume_edit *edit) {

@@ -8,6 +8,7 @@
 #include "common/spec/spec_table.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
+#include "orca-apiserver/state/volumes/volume_late_copy.h"
 #include "orca-apiserver/state/volumes/volume_links.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -159,7 +160,7 @@ static bool stays_unrestored(const struct api_cache *cache, const struct volume_
   bool gets_dump = is_emptied(request, v->name) || strcmp(PB_STR(request->skipped), v->name) == 0;
   if (!volume_exists(v->record) || is_named(request, v->name) || gets_dump)
     return false;
-  if (volume_is_placeholder(v->record))
+  if (volume_is_placeholder(v->record) || volume_is_undecided(v->record))
     return true;
 
   return !volume_is_reachable(cache, v->record) && request->awaits_restore && request->awaits_restore(cache, v->record);
@@ -411,8 +412,12 @@ int volume_begin_revert(struct volume_edit *edit, const Model__VolumeRecord *rec
   if (!copies[0] || copies[0]->role != MODEL__COPY_ROLE__COPY_OLD)
     return err_set(err, ERR_NOT_FOUND, "volume %s/%s has no %s: `orcactl volume inspect` lists its copies", record->project, record->name,
                    number ? "old copy with that number" : "old copy");
+
+  bool is_late = copies[0] == volume_late_copy(edit->cache, record);
   for (size_t i = 0; i < links.count; i++) {
-    if (i && copies[0]->replaced_by)
+    if (i && is_late)
+      copies[i] = volume_late_copy(edit->cache, links.volumes[i].record);
+    else if (i && copies[0]->replaced_by)
       copies[i] = newest_old_copy(links.volumes[i].record, copies[0]->replaced_by);
     if (copies[i] && strcmp(PB_STR(copies[i]->node), PB_STR(copies[0]->node)) != 0)
       copies[i] = NULL;
@@ -557,6 +562,7 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
   if (volume_exists(there) && there->member != member)
     return err_set(err, ERR_CONFLICT, "%s/%s@%s belongs to %s %s: choose another name", project, name, slot, member ? "node" : "member", slot);
   Model__VolumeRecord *from = volume_edit_record(edit, record), *to = volume_edit_open(edit, project, name, slot);
+  bool had_copies = to->n_copies > 0;
   standby_discard(edit, to);
   pb_free(from->standby);
   from->standby = NULL;
@@ -578,7 +584,8 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     Model__VolumeCopy *moved = volume_add_copy(edit, to, PB_STR(copy->node), copy->name, copy->role, copy->origin);
-    moved->since_ms = copy->since_ms;
+    bool is_activated = copy->role == MODEL__COPY_ROLE__COPY_CURRENT && had_copies;
+    moved->since_ms = is_activated ? edit->now_ms : copy->since_ms;
     moved->has_doubt = copy->has_doubt;
     moved->doubt = copy->doubt;
     moved->has_moment_ms = copy->has_moment_ms;

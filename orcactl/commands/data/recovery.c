@@ -103,8 +103,11 @@ static void volume_row(struct table *t, const json_t *v) {
   else if (*json_text(v, "later_active_on"))
     table_cellf(t, TABLE_RED, "unavailable until you choose: the copy on %s may be outdated, because %s has since had the active copy", node,
                 json_text(v, "later_active_on"));
+  else if (json_flag(v, "undecided") && strcmp(action, "lost") == 0)
+    table_cellf(t, TABLE_RED, "unavailable until you choose: its restore would also replace another volume of its service");
   else if (json_flag(v, "undecided"))
-    table_cellf(t, TABLE_RED, "unavailable until you choose: no copy is in use. Run `orcactl status` afterward for the options");
+    table_cellf(t, TABLE_RED,
+                "unavailable until you choose: an idle copy on %s may have the newest data. Run `orcactl status` afterward for the options", node);
   else if (json_flag(v, "unverified"))
     table_cellf(t, TABLE_YELLOW, "NOT verified: its driver's storage%s%s is used as it is, and may be empty", *node ? " on " : "", node);
   else if (strcmp(action, "keep") == 0 && json_array_size(unlisted))

@@ -281,8 +281,8 @@ def expect_failed_recovery(c, outdated_on):
     return done.stdout
 
 
-def recovery_advice(c, state="is lost"):
-    problems = [p for p in c.api("GET", "/api/v1/status").json()["problems"] if p.startswith(f"volume shop/data {state}")]
+def recovery_advice(c, state="is lost", volume="data"):
+    problems = [p for p in c.api("GET", "/api/v1/status").json()["problems"] if p.startswith(f"volume shop/{volume} {state}")]
     return re.findall(r"`orcactl ([^`]+)`", " ".join(problems))
 
 
@@ -404,7 +404,8 @@ def test_a_recovery_recommends_the_last_sync_after_a_failover_that_the_state_lac
 def test_a_recovery_notices_a_newer_copy_whose_service_was_stopped(returns):
     with Cluster() as c:
         n2, n3 = c.join("n2"), c.join("n3")
-        deploy_on(c, "n2", service(more='volumes = [{ source = "data", target = "/data", replicate = "1s" }]'))
+        deploy_on(c, "n2", service(more='volumes = [{ source = "data", target = "/data", replicate = "1s" },\n'
+                                        '           { source = "files", target = "/files", replicate = "1s" }]'))
         write(c, "earlier")
         c.api("POST", "/api/v1/cluster/nodes/n1/drain")
         wait_for_syncs(c, "n3", 2)
@@ -435,9 +436,49 @@ def test_a_recovery_notices_a_newer_copy_whose_service_was_stopped(returns):
             assert c.ctl("status", check=False).stdout.startswith("Not healthy")
 
         c.ctl(*advice[0].split(), "--yes")
+        if returns == "during-the-hold":
+            c.ctl(*recovery_advice(c, volume="files")[0].split(), "--yes")
         runs_on(c, "n3")
         assert read(c) == "newer"
-        assert not recovery_advice(c, "may be outdated")
+        assert not recovery_advice(c, "may be outdated") and not recovery_advice(c, "may be outdated", "files")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
+@pytest.mark.parametrize("first", ["data", "files"])
+def test_the_restore_of_one_volume_does_not_start_a_service_without_its_undecided_one(first):
+    with Cluster() as c:
+        n2 = c.join("n2")
+        (c.infra / "cluster.toml").write_text(backups.settings(backups.local(c.dir / "disk")))
+        deploy_on(c, "n2", service(more='volumes = [{ source = "data", target = "/data", replicate = "1s" }, "files:/files"]'))
+        write(c, "earlier")
+        shell(c, "echo kept > /files/file")
+        c.ctl("backup", "create", "shop/db")
+        write(c, "newer")
+        wait_for_syncs(c, "n1", 3)
+        store_snapshot(c, "save")
+        n2.cut_power()
+        restore_state(c)
+
+        plan = wait_for(lambda: not (state := recovery(c))["waits_for"] and state, 150, every=0.5, message="the plan is final")
+        assert [(v["action"], v["undecided"]) for v in plan["volumes"]] == [("keep", True), ("lost", True)]
+        done = c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=180)
+        assert done.returncode == 1 and "choose the data of its volume" in done.stdout + done.stderr, done.stdout + done.stderr
+
+        revert = recovery_advice(c)[0].split()
+        restore = "backup restore shop.db.1 --volume files"
+        if first == "data":
+            c.ctl(*revert, "--yes")
+            assert recovery_advice(c, volume="files")[0] == restore
+            c.ctl(*restore.split(), "--yes")
+        else:
+            c.ctl(*restore.split(), "--yes")
+            assert "has not been restored yet" in c.ctl("status", check=False).stdout and not c.running("shop/db")
+            c.ctl(*revert, "--yes")
+
+        runs_on(c, "n1")
+        assert read(c) == "newer" and shell(c, "cat /files/file").strip() == "kept"
+        c.ctl("operations", "retry", recovery(c)["operation"], timeout=120)
 
 
 @pytest.mark.long

@@ -14,6 +14,7 @@
 #include "orca-apiserver/state/backups/recovery_hold.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
+#include "orca-apiserver/state/volumes/volume_late_copy.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
 
 /* The volume is on n2. */
@@ -738,6 +739,8 @@ static void test_a_revert_after_another_nodes_backup_is_kept(void **state) {
   report_activation(w, "n2", T0 + 6 * DAY);
 
   assert_false(volume_hold_outcome(&w->api.cache, data(w)).undecided);
+  assert_int_equal(date_after_release(w, 1), T0 + 6 * DAY);
+  assert_null(volume_late_copy(&w->api.cache, data(w)));
   world_free(w);
 }
 
@@ -779,9 +782,25 @@ static void test_a_copy_that_returns_after_the_hold_can_outdate_the_active_one(v
 
     put_untracked_copy(w, "n3", "-2-3-shop.data");
     report_activation(w, "n3", T0 + (later ? 6 : 4) * DAY);
-    assert_int_equal(copy_outdates_active(&w->api.cache, data(w), volume_copy(data(w), 3)), later);
+    assert_int_equal(volume_late_copy(&w->api.cache, data(w)) == volume_copy(data(w), 3), later);
+
+    put_untracked_copy(w, "n4", "-3-4-shop.data");
+    report_sync(w, "n4", later ? "n3" : "n5", T0 + 7 * DAY, true);
+    assert_int_equal(volume_late_copy(&w->api.cache, data(w))->number, later ? 3 : 4);
     world_free(w);
   }
+}
+
+static void test_a_later_backup_of_the_lost_node_replaces_a_copy_that_was_active_before(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, T0 - DAY, 0);
+  report_activation(w, "n1", T0 + 4 * DAY);
+  put_found_backup(w, 5, "n2");
+
+  expect_plan_and_release(w, "shop/data restore 5; ");
+  assert_true(volume_copy(data(w), 2)->since_ms < T0 + 5 * DAY);
+  world_free(w);
 }
 
 static void test_the_hold_dates_the_state_by_its_own_records(void **state) {
@@ -850,6 +869,7 @@ int main(void) {
       cmocka_unit_test(test_a_backup_replaces_a_lost_copy_only_if_it_is_newer_than_the_standby),
       cmocka_unit_test(test_an_unreachable_standby_ranks_below_a_later_one_unless_it_was_the_source),
       cmocka_unit_test(test_a_copy_that_returns_after_the_hold_can_outdate_the_active_one),
+      cmocka_unit_test(test_a_later_backup_of_the_lost_node_replaces_a_copy_that_was_active_before),
       cmocka_unit_test(test_the_hold_dates_the_state_by_its_own_records),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

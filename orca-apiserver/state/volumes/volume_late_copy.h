@@ -1,0 +1,10 @@
+/* Copies with newer data on a node that was unreachable during a recovery. Threads: pure functions. */
+#ifndef ORCA_APISERVER_VOLUME_LATE_COPY_H
+#define ORCA_APISERVER_VOLUME_LATE_COPY_H
+
+#include "orca-apiserver/state/volumes/volume_lookup.h"
+
+/* Returns the newest old copy with data from a later activation than the active copy's, or NULL. Accepts NULL. */
+const Model__VolumeCopy *volume_late_copy(const struct api_cache *cache, const Model__VolumeRecord *record);
+
+#endif
