@@ -271,11 +271,6 @@ bool volume_can_be_superseded(const Model__VolumeRecord *record) {
   return !record->member && record->storage == MODEL__VOLUME_STORAGE__STORAGE_DOCKER;
 }
 
-bool volume_is_undecided(const Model__VolumeRecord *record) {
-  bool is_lost = record && record->state == MODEL__VOLUME_STATE__VOLUME_LOST;
-  return is_lost && (volume_is_superseded(record) || strcmp(PB_STR(record->reason), VOLUME_REASON_UNDECIDED) == 0);
-}
-
 bool volume_is_superseded(const Model__VolumeRecord *record) {
   return record && record->state == MODEL__VOLUME_STATE__VOLUME_LOST && strcmp(PB_STR(record->reason), VOLUME_REASON_SUPERSEDED) == 0;
 }

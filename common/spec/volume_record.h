@@ -68,9 +68,6 @@ int64_t volume_old_copy_rank(const Model__VolumeCopy *copy);
 bool volume_can_be_superseded(const Model__VolumeRecord *record);
 /* Whether a recovery found that another node has used the volume. No instance may keep writing to it until the user has chosen its data. */
 bool volume_is_superseded(const Model__VolumeRecord *record);
-/* Whether a recovery has left the choice of the volume's data to the user. */
-bool volume_is_undecided(const Model__VolumeRecord *record);
-#define VOLUME_REASON_UNDECIDED "the restored state cannot tell which of its service's data is the newest" /* stored and compared */
 #define VOLUME_REASON_SUPERSEDED "its copy may be outdated, because another node has also used the volume" /* stored and compared */
 bool volume_awaits_loader(const Model__VolumeRecord *record, const char *service); /* its restore wants a loading instance of this service */
 /* Which record an instance on the node uses: that of the volume itself if its copy is there, else the node's slot. A per-node instance never uses

@@ -339,26 +339,14 @@ static struct recovery_option old_copy_option(const Model__VolumeCopy *copy, con
   return (struct recovery_option){volume_old_copy_rank(copy), text};
 }
 
-/* Returns another volume in the backup that has its data, or NULL. */
-static const char *intact_volume(const struct api_cache *cache, const Model__Backup *backup, const Model__VolumeRecord *record) {
-  for (size_t i = 0; i < backup->n_volumes; i++) {
-    const Model__VolumeRecord *other = volume_get(cache, record->project, backup->volumes[i], PB_STR(record->slot), NULL);
-    if (other != record && volume_exists(other) && volume_is_reachable(cache, other) && !volume_is_placeholder(other))
-      return other->name;
-  }
-  return NULL;
-}
-
-static struct recovery_option backup_option(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__Backup *backup,
-                                            const char *kind) {
+static struct recovery_option backup_option(const Model__VolumeRecord *record, const Model__Backup *backup, const char *kind) {
   char id[BACKUP_ID_MAX], time[32];
   backup_id(backup, id);
   minute_text(backup->ended_ms, time);
 
-  const char *intact = volume_is_undecided(record) ? intact_volume(cache, backup, record) : NULL;
-  char *text = intact ? xasprintf(" `orcactl backup restore %s --volume %s` restores the %s from %s, and leaves volume %s as it is.", id,
-                                  record->name, kind, time, intact)
-                      : xasprintf(" `orcactl backup restore %s` restores the %s from %s.", id, kind, time);
+  bool has_others = backup->n_volumes > (size_t)names_contain(backup->volumes, backup->n_volumes, record->name);
+  const char *others = has_others && volume_awaits_choice(record) ? ", and also replaces the service's other volumes" : "";
+  char *text = xasprintf(" `orcactl backup restore %s` restores the %s from %s%s.", id, kind, time, others);
   return (struct recovery_option){backup->requested_ms ? backup->requested_ms : backup->ended_ms, text};
 }
 
@@ -375,11 +363,11 @@ static void print_recovery_options(const struct api_cache *cache, const Model__V
     if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_OLD && node_can_work(cache, PB_STR(record->copies[i]->node)))
       options[count++] = old_copy_option(record->copies[i], id);
   if (backup)
-    options[count++] = backup_option(cache, record, backup, "backup");
+    options[count++] = backup_option(record, backup, "backup");
 
   qsort(options, count, sizeof *options, newest_data_first);
   if (partial)
-    options[count++] = backup_option(cache, record, partial, "partial backup");
+    options[count++] = backup_option(record, partial, "partial backup");
 
   for (size_t i = 0; i < count; i++) {
     buf_printf(text, "%s", options[i].text);
@@ -419,7 +407,8 @@ static void report_late_copy(const struct api_cache *cache, const Model__VolumeR
 void volume_health(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t now_ms, struct health_summary *h,
                    struct api_json *problems) {
   char id[VOLUME_ID_MAX], why[VOLUME_TEXT];
-  bool lost = record->state == STATE(LOST), away = record->state == STATE(READY) && !volume_is_reachable(cache, record);
+  bool lost = record->state == STATE(LOST) || volume_awaits_choice(record);
+  bool away = !lost && record->state == STATE(READY) && !volume_is_reachable(cache, record);
   if (volume_replacement(record)) {
     volume_why_not_ready(record, why);
     health_summary_add(h, 25, "%s", why);
@@ -449,7 +438,9 @@ void volume_health(const struct api_cache *cache, const Model__VolumeRecord *rec
       health_summary_add(h, 12, "unused volume %s is lost: remove it with `orcactl volume rm %s`", id, id);
     return;
   }
-  if (lost)
+  if (lost && volume_is_placeholder(record))
+    snprintf(why, sizeof why, "volume %s is empty until you choose its data", id);
+  else if (lost)
     text_format_elided(why, sizeof why, "volume %s is lost: %s", id, PB_STR(record->reason));
   else
     snprintf(why, sizeof why, "volume %s is on %.63s, which is not responding", id, volume_home(record));

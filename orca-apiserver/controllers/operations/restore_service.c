@@ -4,6 +4,7 @@
 #include "orca-apiserver/controllers/operations/restore_steps.h"
 #include "orca-apiserver/state/backups/backup_recovery.h"
 #include "orca-apiserver/state/kept_images.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/views/role_view.h"
 
@@ -54,13 +55,16 @@ static bool lacks_volume(const struct api_view *view, Model__OperationStep *step
   for (const Model__VolumeRecord *volume; view->spec && (volume = api_next(&volumes));) {
     bool settled = volume->state == MODEL__VOLUME_STATE__VOLUME_LOST || volume->state == MODEL__VOLUME_STATE__VOLUME_READY;
     bool unused_slot = volume->member > view->replicas || volume_has_outlived_node(view->cache, volume);
-    if (!settled || unused_slot || !spec_uses_volume(view->spec, volume->name) || volume_is_reachable(view->cache, volume))
+    bool has_data = volume_is_reachable(view->cache, volume) && !volume_awaits_choice(volume);
+    if (!settled || unused_slot || !spec_uses_volume(view->spec, volume->name) || has_data)
       continue;
 
     char id[VOLUME_ID_MAX];
     volume_record_id(id, volume);
-    const char *cause = volume_is_undecided(volume) ? "choose the data of its volume" : "no reachable node has its volume";
-    operation_set_step(step, OPERATION(RUNNING), "%s %s: run `orcactl status` for recovery options", cause, id);
+    if (volume_awaits_choice(volume))
+      operation_set_step(step, OPERATION(RUNNING), "its volume %s needs your choice: run `orcactl status` for the options", id);
+    else
+      operation_set_step(step, OPERATION(RUNNING), "no reachable node has its volume %s: run `orcactl status` for recovery options", id);
     return true;
   }
   return false;

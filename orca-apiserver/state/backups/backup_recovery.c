@@ -15,7 +15,6 @@
 #include "orca-apiserver/state/feature_levels.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
-#include "orca-apiserver/state/volumes/volume_links.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define NOT_VERIFIED "was neither restored nor verified, and its driver's storage may be empty: check the data"
@@ -279,35 +278,12 @@ static void choose_archives(const struct api_cache *cache, const struct recovery
   }
 }
 
-/* A restore would replace the undecided volume too, and choose the node for all volumes of its services. */
-static void postpone_linked_restores(const struct api_cache *cache, const struct recovery_plan *plan, const struct recovery_volume *undecided) {
-  struct volume_links links;
-  struct err err;
-  if (volume_links_find(cache, undecided->project, undecided->slot, &undecided->name, 1, &links, &err) < 0)
-    return; /* the restore fails with the same error */
-
-  for (size_t i = 0; i < links.count; i++) {
-    struct recovery_volume *v = find(plan, links.project, links.volumes[i].name, links.volumes[i].slot);
-    if (!v || (v->action != RECOVERY_RESTORE && v->action != RECOVERY_ANEW))
-      continue;
-
-    v->action = RECOVERY_LOST;
-    v->backup = NULL;
-    v->undecided = true;
-  }
-}
-
 void recovery_plan(const struct api_cache *cache, struct recovery_plan *plan) {
   *plan = (struct recovery_plan){0};
   add_recorded(cache, plan);
   choose_backups(cache, plan);
   choose_dumps(cache, plan);
   choose_archives(cache, plan);
-
-  for (size_t i = 0; i < plan->volumes.count; i++)
-    if (volume_at(plan, i)->action == RECOVERY_KEEP && volume_at(plan, i)->undecided)
-      postpone_linked_restores(cache, plan, volume_at(plan, i));
-
   for (size_t i = 0; i < plan->volumes.count; i++)
     if (volume_at(plan, i)->action == RECOVERY_RESTORE)
       mark_companions(cache, plan, volume_at(plan, i));
@@ -507,20 +483,17 @@ static void start_operation(struct volume_edit *edit, const struct recovery_plan
 /* At once, so that no instance gets a new, empty volume, and no restore copies one that is not there. A volume whose node is gone keeps its state:
  * that node may return. */
 static void mark_lost(struct volume_edit *edit, const struct recovery_volume *v) {
-  bool may_return = v->record && !v->undecided && node_is_gone(edit->cache, volume_home(v->record));
-  if (v->action == RECOVERY_KEEP || may_return || MUTANT(RESTORE_OVER_LIVING))
+  if (v->action == RECOVERY_KEEP || (v->record && node_is_gone(edit->cache, volume_home(v->record))) || MUTANT(RESTORE_OVER_LIVING))
     return;
   Model__VolumeRecord *record = volume_edit_open(edit, v->project, v->name, v->slot);
   if (!volume_exists(record))
     volume_create(edit, record, MODEL__VOLUME_STORAGE__STORAGE_DOCKER, MODEL__VOLUME_STATE__VOLUME_LOST);
-  if (v->undecided)
-    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, VOLUME_REASON_UNDECIDED);
-  else if (record->state != MODEL__VOLUME_STATE__VOLUME_FILLING || v->backup || v->database)
+  if (record->state != MODEL__VOLUME_STATE__VOLUME_FILLING || v->backup || v->database)
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, NOT_FOUND);
 
   /* A failed restore can leave the driver's Docker volume behind, which must not count as the data's return. */
   Model__VolumeCopy *copy = PB_BORROW(volume_current(record));
-  if (copy && (v->action == RECOVERY_RESTORE || v->undecided) && record->storage == MODEL__VOLUME_STORAGE__STORAGE_DRIVER)
+  if (copy && v->action == RECOVERY_RESTORE && record->storage == MODEL__VOLUME_STORAGE__STORAGE_DRIVER)
     api_set_text(&copy->origin, VOLUME_ORIGIN_PLACEHOLDER);
 }
 

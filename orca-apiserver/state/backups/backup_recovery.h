@@ -24,7 +24,7 @@ struct recovery_volume { /* pointers are borrowed from the cache */
   const char *node; /* that keeps it, or that had it; may be "" */
   const Model__Backup *backup;
   const Model__Service *database;
-  bool undecided; /* lost until the user chooses its data (RECOVERY_KEEP, see struct volume_outcome) or a linked volume's (RECOVERY_LOST) */
+  bool undecided; /* RECOVERY_KEEP, but lost until the user chooses its data: see struct volume_outcome */
   const Model__Backup *newer_backup;
   const char *also_used_on, *later_active_on;
 };

@@ -51,11 +51,19 @@ static bool is_chosen(const Model__BackupUse *use, const char *name) {
   return !*PB_STR(use->volume) || strcmp(use->volume, name) == 0;
 }
 
+static bool has_undecided_volume(const struct api_cache *cache, const Model__Backup *b, const Model__ServiceSpec *spec) {
+  for (size_t i = 0; spec && i < spec->n_volumes; i++)
+    if (volume_awaits_choice(volume_get(cache, b->project, PB_STR(spec->volumes[i]->source), backup_restore_slot(cache, b), NULL)))
+      return true;
+  return false;
+}
+
 /* A load may need any volume of the backup, and may change any volume of the service. */
 static int choose_loader(const struct api_cache *cache, const Model__Backup *b, bool is_whole, struct volume_restore *request, struct err *err) {
   const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, b->project, b->service, NULL));
   const struct restore_rules rules = restore_rules_of(spec, b);
-  if (rules.load == RESTORE_FILES || !is_whole)
+  request->skips_load = rules.load != RESTORE_FILES && b->restore->n_lost_volumes && has_undecided_volume(cache, b, spec);
+  if (rules.load == RESTORE_FILES || !is_whole || request->skips_load)
     return 0;
 
   bool mounts_backup = false;

@@ -12,6 +12,7 @@
 
 #define ROLE(name) MODEL__COPY_ROLE__COPY_##name
 #define DOUBT(name) MODEL__COPY_DOUBT__DOUBT_##name
+#define REASON_UNDECIDED "the restored state cannot tell which of its copies and backups has the newest data"
 #define ORDER_MARGIN_MS 1000 /* exceeds the differences that order copies */
 
 /* ---- the start of the hold ---- */
@@ -344,7 +345,8 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
 
   if (outcome.undecided) {
     bool is_superseded = outcome.later_use.node || outcome.also_used_on;
-    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, is_superseded ? VOLUME_REASON_SUPERSEDED : VOLUME_REASON_UNDECIDED);
+    volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, is_superseded ? VOLUME_REASON_SUPERSEDED : REASON_UNDECIDED);
+    PB_SET(record, undecided, true);
   } else if (replaces_current) {
     volume_set_role(edit, record, outcome.copy->number, ROLE(CURRENT), false);
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);

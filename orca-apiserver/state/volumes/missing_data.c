@@ -10,9 +10,18 @@ bool volume_is_placeholder(const Model__VolumeRecord *record) {
   return copy && strcmp(PB_STR(copy->origin), VOLUME_ORIGIN_PLACEHOLDER) == 0;
 }
 
+bool volume_awaits_choice(const Model__VolumeRecord *record) {
+  return record && record->undecided && (record->state == MODEL__VOLUME_STATE__VOLUME_LOST || volume_is_placeholder(record));
+}
+
 void volume_why_unrestored(const Model__VolumeRecord *record, char out[VOLUME_TEXT]) {
   char id[VOLUME_ID_MAX];
   volume_record_id(id, record);
+  if (volume_awaits_choice(record)) {
+    snprintf(out, VOLUME_TEXT, "volume %.130s is empty until you choose its data: run `orcactl status` for the options", id);
+    return;
+  }
+
   snprintf(out, VOLUME_TEXT,
            "volume %.130s has not been restored yet: if its restore has failed, run `orcactl operations retry` or `orcactl backup restore`", id);
 }

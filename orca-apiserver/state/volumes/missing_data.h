@@ -8,6 +8,8 @@
 
 /* Returns whether a cluster recovery created the volume empty to restore a linked volume, and its own restore has not succeeded. Accepts NULL. */
 bool volume_is_placeholder(const Model__VolumeRecord *record);
+/* Returns whether the volume is lost or a placeholder because a recovery has left the choice of its data to the user. Accepts NULL. */
+bool volume_awaits_choice(const Model__VolumeRecord *record);
 void volume_why_unrestored(const Model__VolumeRecord *record, char out[VOLUME_TEXT]);
 /* Fails for a placeholder, because a backup or snapshot of it would pass for the volume's newest data. */
 int volume_check_restored(const Model__VolumeRecord *record, struct err *err);

@@ -129,6 +129,7 @@ void volume_create(const struct volume_edit *edit, Model__VolumeRecord *record, 
   PB_SET(record, storage, storage);
   PB_SET(record, created_ms, edit->now_ms);
   record->has_unused_ms = 0;
+  record->has_undecided = record->undecided = false;
   record->unused_ms = 0;
   volume_set_state(record, state, NULL);
 }

@@ -160,7 +160,9 @@ static bool stays_unrestored(const struct api_cache *cache, const struct volume_
   bool gets_dump = is_emptied(request, v->name) || strcmp(PB_STR(request->skipped), v->name) == 0;
   if (!volume_exists(v->record) || is_named(request, v->name) || gets_dump)
     return false;
-  if (volume_is_placeholder(v->record) || volume_is_undecided(v->record))
+  if (volume_awaits_choice(v->record))
+    return !is_loaders(cache, request, v->name); /* only a restore that the user has chosen loads into it */
+  if (volume_is_placeholder(v->record))
     return true;
 
   return !volume_is_reachable(cache, v->record) && request->awaits_restore && request->awaits_restore(cache, v->record);
@@ -188,7 +190,12 @@ static int join_restore(struct volume_edit *edit, const struct volume_restore *r
   if (named && v->storage == STORAGE(HOST_PATH) && check_no_backup_target(edit->cache, links->project, v->name, err) < 0)
     return -1;
 
-  bool unrestored = stays_unrestored(edit->cache, request, v);
+  /* The load that should fill a lost volume is left out while another one is undecided. */
+  bool misses_load = request->skips_load && !named && !volume_is_reachable(edit->cache, v->record);
+  if (misses_load)
+    PB_SET(open_or_create(edit, links, at), undecided, true);
+
+  bool unrestored = misses_load || stays_unrestored(edit->cache, request, v);
   snprintf(origin, sizeof origin, "backup %s", request->backup);
   if (unrestored)
     snprintf(origin, sizeof origin, "%s", VOLUME_ORIGIN_PLACEHOLDER);
@@ -206,6 +213,22 @@ static int join_restore(struct volume_edit *edit, const struct volume_restore *r
   return 0;
 }
 
+/* Returns the node of the copy that the user will probably choose for a linked volume, or "". A revert needs all volumes on that node. */
+static const char *node_of_choice(const struct api_cache *cache, const struct volume_links *links) {
+  const Model__VolumeCopy *best = NULL;
+
+  for (size_t i = 0; i < links->count; i++) {
+    const Model__VolumeRecord *record = links->volumes[i].record;
+    for (size_t k = 0; !links->volumes[i].replaced && volume_awaits_choice(record) && k < record->n_copies; k++) {
+      const Model__VolumeCopy *copy = record->copies[k];
+      bool is_option = copy->role == MODEL__COPY_ROLE__COPY_OLD && node_can_work(cache, PB_STR(copy->node));
+      if (is_option && (!best || volume_old_copy_rank(copy) > volume_old_copy_rank(best)))
+        best = copy;
+    }
+  }
+  return best ? best->node : "";
+}
+
 int volume_begin_restore(struct volume_edit *edit, const struct volume_restore *request, struct err *err) {
   struct volume_links links;
   char node[64];
@@ -214,8 +237,12 @@ int volume_begin_restore(struct volume_edit *edit, const struct volume_restore *
     return -1;
   for (size_t i = 0; i < links.count; i++)
     links.volumes[i].replaced = is_named(request, links.volumes[i].name) || is_emptied(request, links.volumes[i].name);
-  if (volume_links_choose_node(edit->cache, &links, request->node, node, err) < 0)
+
+  const char *preferred = *request->node ? "" : node_of_choice(edit->cache, &links);
+  bool is_placed = *preferred && volume_links_choose_node(edit->cache, &links, preferred, node, err) == 0;
+  if (!is_placed && volume_links_choose_node(edit->cache, &links, request->node, node, err) < 0)
     return -1;
+
   Model__VolumeOperation shared = operation_of(request->id, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, node);
   shared.backup = PB_BORROW(request->backup);
   shared.loader = *request->loader ? PB_BORROW(request->loader) : NULL;
@@ -574,6 +601,7 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
   api_set_text(&to->id, record->id);
   api_set_text(&to->reason, record->reason);
   to->created_ms = record->created_ms;
+  to->has_undecided = to->undecided = record->undecided;
   PB_SET(to, reset_ms, record->reset_ms);
   PB_SET(to, replaced_ms, record->replaced_ms);
   PB_SET(to, replaced_before_instance, 0);

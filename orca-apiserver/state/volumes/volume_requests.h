@@ -22,6 +22,7 @@ struct volume_restore {
   const char *loader;  /* the service whose restore_hook runs; "": none */
   const char *emptied; /* a volume of the loader whose new copy starts empty; may be NULL */
   const char *skipped; /* a volume in the backup that gets its data from the dump instead; may be NULL */
+  bool skips_load;     /* a recovery does not load the dump, because a volume of its service is undecided */
   bool stop;           /* false: it is refused while an instance uses one of the volumes */
   /* Selects the linked lost volumes that become placeholders: see missing_data.h. May be NULL. */
   bool (*awaits_restore)(const struct api_cache *cache, const Model__VolumeRecord *record);

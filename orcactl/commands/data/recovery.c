@@ -103,8 +103,6 @@ static void volume_row(struct table *t, const json_t *v) {
   else if (*json_text(v, "later_active_on"))
     table_cellf(t, TABLE_RED, "unavailable until you choose: the copy on %s may be outdated, because %s has since had the active copy", node,
                 json_text(v, "later_active_on"));
-  else if (json_flag(v, "undecided") && strcmp(action, "lost") == 0)
-    table_cellf(t, TABLE_RED, "unavailable until you choose: its restore would also replace another volume of its service");
   else if (json_flag(v, "undecided"))
     table_cellf(t, TABLE_RED,
                 "unavailable until you choose: an idle copy on %s may have the newest data. Run `orcactl status` afterward for the options", node);

@@ -445,39 +445,42 @@ def test_a_recovery_notices_a_newer_copy_whose_service_was_stopped(returns):
 
 @pytest.mark.long
 @pytest.mark.timeout(400)
-@pytest.mark.parametrize("first", ["data", "files"])
-def test_the_restore_of_one_volume_does_not_start_a_service_without_its_undecided_one(first):
+@pytest.mark.parametrize("hook", [False, True], ids=["files", "restore-hook"])
+def test_the_restore_of_one_volume_does_not_start_a_service_without_its_undecided_one(hook):
+    volumes = 'volumes = [{ source = "data", target = "/data", replicate = "1s" }, "files:/files"%s]\n' % (', "built:/built"' if hook else "")
+    if hook:
+        volumes += 'backup = { exclude = ["built"], restore_hook = ["sh", "-c", "cat /files/file > /built/file"] }\n'
+
     with Cluster() as c:
         n2 = c.join("n2")
+        c.join("n3")
         (c.infra / "cluster.toml").write_text(backups.settings(backups.local(c.dir / "disk")))
-        deploy_on(c, "n2", service(more='volumes = [{ source = "data", target = "/data", replicate = "1s" }, "files:/files"]'))
+        deploy_on(c, "n2", service(more=volumes))
+        c.api("POST", "/api/v1/cluster/nodes/n1/drain")
         write(c, "earlier")
         shell(c, "echo kept > /files/file")
         c.ctl("backup", "create", "shop/db")
         write(c, "newer")
-        wait_for_syncs(c, "n1", 3)
+        wait_for_syncs(c, "n3", 3)
+        c.api("POST", "/api/v1/cluster/nodes/n1/undrain")
         store_snapshot(c, "save")
         n2.cut_power()
         restore_state(c)
 
-        plan = wait_for(lambda: not (state := recovery(c))["waits_for"] and state, 150, every=0.5, message="the plan is final")
-        assert [(v["action"], v["undecided"]) for v in plan["volumes"]] == [("keep", True), ("lost", True)]
+        wait_for(lambda: not recovery(c)["waits_for"] and recovery(c)["silent_nodes"] == ["n2"], 150, every=0.5, message="the plan is final")
         done = c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=180)
-        assert done.returncode == 1 and "choose the data of its volume" in done.stdout + done.stderr, done.stdout + done.stderr
+        assert done.returncode == 1 and "needs your choice" in done.stdout + done.stderr, done.stdout + done.stderr
+        assert not c.running("shop/db")
 
-        revert = recovery_advice(c)[0].split()
-        restore = "backup restore shop.db.1 --volume files"
-        if first == "data":
-            c.ctl(*revert, "--yes")
-            assert recovery_advice(c, volume="files")[0] == restore
-            c.ctl(*restore.split(), "--yes")
-        else:
-            c.ctl(*restore.split(), "--yes")
-            assert "has not been restored yet" in c.ctl("status", check=False).stdout and not c.running("shop/db")
-            c.ctl(*revert, "--yes")
+        c.ctl(*recovery_advice(c, "is empty")[0].split(), "--yes")
+        if hook:
+            assert not c.running("shop/db")
+            assert "and also replaces the service's other volumes" in " ".join(c.api("GET", "/api/v1/status").json()["problems"])
+            c.ctl(*recovery_advice(c, "is empty", "built")[0].split(), "--yes")
 
-        runs_on(c, "n1")
-        assert read(c) == "newer" and shell(c, "cat /files/file").strip() == "kept"
+        runs_on(c, "n3")
+        assert read(c) == ("earlier" if hook else "newer")
+        assert shell(c, "cat /built/file" if hook else "cat /files/file") == "kept"
         c.ctl("operations", "retry", recovery(c)["operation"], timeout=120)
 
 
