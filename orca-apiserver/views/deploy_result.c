@@ -18,6 +18,7 @@
 #include "orca-apiserver/state/repositories/repository_link.h"
 #include "orca-apiserver/state/rollback_target.h"
 #include "orca-apiserver/state/route_claims.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 #include "orca-apiserver/views/status_view.h"
 #include "common/spec/rollout/current.h"
@@ -55,7 +56,7 @@ static bool has_lost_volume(const struct api_cache *cache, const Model__ServiceS
   struct volume_use use;
   for (size_t at = 0; spec && spec_next_volume(spec, &at, &use);) {
     const Model__VolumeRecord *record = volume_get(cache, spec->project, use.name, "", NULL);
-    if (record && record->state == MODEL__VOLUME_STATE__VOLUME_LOST)
+    if (record && (record->state == MODEL__VOLUME_STATE__VOLUME_LOST || volume_awaits_choice(record)))
       return true;
   }
   return false;

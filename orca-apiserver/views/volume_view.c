@@ -345,7 +345,7 @@ static struct recovery_option backup_option(const Model__VolumeRecord *record, c
   minute_text(backup->ended_ms, time);
 
   bool has_others = backup->n_volumes > (size_t)names_contain(backup->volumes, backup->n_volumes, record->name);
-  const char *others = has_others && volume_awaits_choice(record) ? ", and also replaces the service's other volumes" : "";
+  const char *others = has_others && volume_awaits_choice(record) ? ", and also replaces the other volumes in it" : "";
   char *text = xasprintf(" `orcactl backup restore %s` restores the %s from %s%s.", id, kind, time, others);
   return (struct recovery_option){backup->requested_ms ? backup->requested_ms : backup->ended_ms, text};
 }
@@ -360,7 +360,7 @@ static void print_recovery_options(const struct api_cache *cache, const Model__V
   if (volume_standby(record))
     options[count++] = standby_option(cache, record, now_ms);
   for (size_t i = 0; i < record->n_copies; i++)
-    if (record->copies[i]->role == MODEL__COPY_ROLE__COPY_OLD && node_can_work(cache, PB_STR(record->copies[i]->node)))
+    if (copy_is_recovery_option(cache, record->copies[i]))
       options[count++] = old_copy_option(record->copies[i], id);
   if (backup)
     options[count++] = backup_option(record, backup, "backup");

@@ -13,6 +13,7 @@
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/node_health.h"
 #include "orca-apiserver/state/records.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 #include "orca-apiserver/views/expiry.h"
 #include "orca-apiserver/views/repository_view.h"
@@ -131,11 +132,13 @@ static void look_at_volumes(const struct search *s) {
   struct api_records all = api_records(s->cache, API_VOLUMES);
   char name[VOLUME_NAME_MAX + MEMBER_SLOT_MAX], id[VOLUME_ID_MAX];
   for (const Model__VolumeRecord *v; (v = api_next(&all));) {
-    if (v->state != MODEL__VOLUME_STATE__VOLUME_LOST || (v->slot && !v->member) || !*volume_first_user(s->cache, v))
+    bool is_lost = v->state == MODEL__VOLUME_STATE__VOLUME_LOST || volume_awaits_choice(v);
+    if (!is_lost || (v->slot && !v->member) || !*volume_first_user(s->cache, v))
       continue;
     snprintf(name, sizeof name, "%.64s%s%.8s", v->name, v->slot ? "." : "", PB_STR(v->slot));
     volume_record_id(id, v);
-    report(s, "volume-lost", v->project, name, 0, "volume %s is lost: %s; run `orcactl status` for recovery options", id, PB_STR(v->reason));
+    report(s, "volume-lost", v->project, name, 0, "volume %s is lost: %s; run `orcactl status` for recovery options", id,
+           v->reason ? v->reason : "it is empty until you choose its data");
   }
 }
 

@@ -12,6 +12,7 @@
 #include "common/mutant.h"
 #include "common/spec/sandbox_name.h"
 #include "orca-apiserver/state/backups/pending_restores.h"
+#include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 #include "common/spec/engines/backup_rules.h"
@@ -51,25 +52,56 @@ static bool is_chosen(const Model__BackupUse *use, const char *name) {
   return !*PB_STR(use->volume) || strcmp(use->volume, name) == 0;
 }
 
-static bool has_undecided_volume(const struct api_cache *cache, const Model__Backup *b, const Model__ServiceSpec *spec) {
-  for (size_t i = 0; spec && i < spec->n_volumes; i++)
-    if (volume_awaits_choice(volume_get(cache, b->project, PB_STR(spec->volumes[i]->source), backup_restore_slot(cache, b), NULL)))
+/* Returns the operation that gave the volume its copy during the newest recovery, or NULL. */
+static const Model__VolumeOperation *replacement_in_recovery(const struct api_cache *cache, const Model__VolumeRecord *volume) {
+  const Model__Operation *recovery = operation_newest(cache, OPERATION_RESTORE_CLUSTER);
+  const Model__VolumeOperation *last = volume_is_reachable(cache, volume) ? volume->last_operation : NULL;
+  return recovery && last && !*PB_STR(last->error) && last->ended_ms >= recovery->created_ms ? last : NULL;
+}
+
+/* Returns whether the user has yet to choose the data of one of the service's volumes, or has chosen a copy. */
+static bool has_choice(const struct api_cache *cache, const Model__Backup *b, const Model__ServiceSpec *spec) {
+  for (size_t i = 0; spec && i < spec->n_volumes; i++) {
+    const Model__VolumeRecord *volume = volume_get(cache, b->project, PB_STR(spec->volumes[i]->source), backup_restore_slot(cache, b), NULL);
+    const Model__VolumeOperation *last = replacement_in_recovery(cache, volume);
+    if (volume_awaits_choice(volume) || (last && last->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH && !volume->reset_ms))
       return true;
+  }
   return false;
+}
+
+/* A volume that only the load would fill must not pass for an empty one. The restore of a linked volume may have emptied it already. */
+static void skip_load(const struct api_cache *cache, const Model__Backup *b, const struct restore_rules *rules, struct volume_restore *request) {
+  for (size_t i = 0; rules->spec && i < rules->spec->n_volumes && request->unloaded_count < VOLUME_GROUP_MAX; i++) {
+    const char *name = PB_STR(rules->spec->volumes[i]->source);
+    const Model__VolumeRecord *volume = volume_get(cache, b->project, name, backup_restore_slot(cache, b), NULL);
+    const Model__VolumeOperation *last = replacement_in_recovery(cache, volume);
+
+    bool was_emptied = last && last->work == MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE && last->fill == MODEL__VOLUME_FILL__FILL_EMPTY && !last->loader;
+    if (volume_exists(volume) && restore_rules_rebuild(rules, name) && (was_emptied || !volume_is_reachable(cache, volume)))
+      request->unloaded[request->unloaded_count++] = name;
+  }
 }
 
 /* A load may need any volume of the backup, and may change any volume of the service. */
 static int choose_loader(const struct api_cache *cache, const Model__Backup *b, bool is_whole, struct volume_restore *request, struct err *err) {
   const Model__ServiceSpec *spec = api_service_spec(cache, api_cache_service(cache, b->project, b->service, NULL));
   const struct restore_rules rules = restore_rules_of(spec, b);
-  request->skips_load = rules.load != RESTORE_FILES && b->restore->n_lost_volumes && has_undecided_volume(cache, b, spec);
-  if (rules.load == RESTORE_FILES || !is_whole || request->skips_load)
+  if (rules.load == RESTORE_FILES)
+    return 0;
+  if (b->restore->n_lost_volumes && has_choice(cache, b, spec)) {
+    skip_load(cache, b, &rules, request);
+    return 0;
+  }
+  if (!is_whole)
     return 0;
 
   bool mounts_backup = false;
   for (size_t i = 0; spec && i < spec->n_volumes; i++) {
-    if (is_living(cache, b, PB_STR(spec->volumes[i]->source)))
+    if (is_living(cache, b, PB_STR(spec->volumes[i]->source))) {
+      skip_load(cache, b, &rules, request);
       return 0;
+    }
     mounts_backup |= names_contain(b->volumes, b->n_volumes, PB_STR(spec->volumes[i]->source));
   }
 

@@ -5,9 +5,16 @@
 
 #include "common/bus/pb.h"
 
-bool volume_is_placeholder(const Model__VolumeRecord *record) {
-  const Model__VolumeCopy *copy = volume_current(record);
+bool copy_is_placeholder(const Model__VolumeCopy *copy) {
   return copy && strcmp(PB_STR(copy->origin), VOLUME_ORIGIN_PLACEHOLDER) == 0;
+}
+
+bool copy_is_recovery_option(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  return copy->role == MODEL__COPY_ROLE__COPY_OLD && !copy_is_placeholder(copy) && node_can_work(cache, PB_STR(copy->node));
+}
+
+bool volume_is_placeholder(const Model__VolumeRecord *record) {
+  return copy_is_placeholder(volume_current(record));
 }
 
 bool volume_awaits_choice(const Model__VolumeRecord *record) {

@@ -10,6 +10,7 @@
 #include "common/crypto/crypto.h"
 #include "common/text_elide.h"
 #include "orca-apiserver/state/json_out.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 
 #define RECORDS_AT_ONCE 200u
 #define OPS_AT_ONCE 1000u /* of a transaction's 10,000 operations; one record can cause an event for each of its copies */
@@ -95,6 +96,9 @@ void volume_edit_event(struct volume_edit *edit, const Model__VolumeRecord *reco
 void volume_set_state(Model__VolumeRecord *record, Model__VolumeState state, const char *reason) {
   PB_SET(record, state, state);
   api_set_text(&record->reason, reason);
+
+  if (volume_current(record) && !volume_is_placeholder(record))
+    record->has_undecided = record->undecided = false;
 }
 
 void volume_abandon(const struct volume_edit *edit, Model__VolumeRecord *record) {

@@ -244,7 +244,6 @@ static void switch_copies(struct volume_edit *edit, const struct volume_group *g
     rollback_members_mark_copy(record, next);
     update_placeholder(record, next);
     replace_current(edit, record, next);
-    record->has_undecided = record->undecided = record->undecided && volume_is_placeholder(record);
     if (op->saved)
       volume_set_replaced(edit, record, op->saved, op->id, true);
     if (op->undo)

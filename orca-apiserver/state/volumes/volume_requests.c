@@ -155,14 +155,45 @@ static bool is_loaders(const struct api_cache *cache, const struct volume_restor
   return *request->loader && api_spec_volume(api_service_spec(cache, api_cache_service(cache, request->project, request->loader, NULL)), name);
 }
 
+static bool is_unloaded(const struct volume_restore *request, const char *name) {
+  for (size_t i = 0; i < request->unloaded_count; i++)
+    if (strcmp(request->unloaded[i], name) == 0)
+      return !is_named(request, name);
+  return false;
+}
+
+/* Returns the copy that `status` lists first for a volume that awaits a choice, or NULL. */
+static const Model__VolumeCopy *best_option(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const Model__VolumeCopy *best = NULL;
+
+  for (size_t i = 0; volume_awaits_choice(record) && i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    if (copy_is_recovery_option(cache, copy) && (!best || volume_old_copy_rank(copy) > volume_old_copy_rank(best)))
+      best = copy;
+  }
+  return best;
+}
+
+/* A restore_hook may fill any volume of its service. The user has chosen that for one with a copy only if no other volume awaits a choice. */
+static bool is_filled_by_hook(const struct api_cache *cache, const struct volume_restore *request, const struct volume_links *links, size_t at) {
+  if (request->emptied || request->skipped || !is_loaders(cache, request, links->volumes[at].name))
+    return false;
+
+  size_t choices = 0;
+  for (size_t i = 0; i < links->count; i++)
+    choices += volume_awaits_choice(links->volumes[i].record);
+  return choices == 1 || !best_option(cache, links->volumes[at].record);
+}
+
 /* Returns whether the linked volume needs a separate restore after this request. */
-static bool stays_unrestored(const struct api_cache *cache, const struct volume_restore *request, const struct linked_volume *v) {
+static bool stays_unrestored(const struct api_cache *cache, const struct volume_restore *request, const struct volume_links *links, size_t at) {
+  const struct linked_volume *v = &links->volumes[at];
   bool gets_dump = is_emptied(request, v->name) || strcmp(PB_STR(request->skipped), v->name) == 0;
   if (!volume_exists(v->record) || is_named(request, v->name) || gets_dump)
     return false;
   if (volume_awaits_choice(v->record))
-    return !is_loaders(cache, request, v->name); /* only a restore that the user has chosen loads into it */
-  if (volume_is_placeholder(v->record))
+    return !is_filled_by_hook(cache, request, links, at);
+  if (volume_is_placeholder(v->record) || is_unloaded(request, v->name))
     return true;
 
   return !volume_is_reachable(cache, v->record) && request->awaits_restore && request->awaits_restore(cache, v->record);
@@ -180,7 +211,8 @@ static int join_restore(struct volume_edit *edit, const struct volume_restore *r
   char origin[200];
   const struct linked_volume *v = &links->volumes[at];
   bool named = is_named(request, v->name), loaders = is_loaders(edit->cache, request, v->name), exists = volume_exists(v->record);
-  if (!named && !loaders && (!exists || volume_is_reachable(edit->cache, v->record)))
+  bool unloaded = is_unloaded(request, v->name);
+  if (!named && !loaders && !unloaded && (!exists || volume_is_reachable(edit->cache, v->record)))
     return 0;
   if (check_free(edit->cache, v->record, err) < 0 || (exists && check_unused(edit->cache, v->record, request->stop, err) < 0))
     return -1;
@@ -190,12 +222,10 @@ static int join_restore(struct volume_edit *edit, const struct volume_restore *r
   if (named && v->storage == STORAGE(HOST_PATH) && check_no_backup_target(edit->cache, links->project, v->name, err) < 0)
     return -1;
 
-  /* The load that should fill a lost volume is left out while another one is undecided. */
-  bool misses_load = request->skips_load && !named && !volume_is_reachable(edit->cache, v->record);
-  if (misses_load)
+  if (unloaded)
     PB_SET(open_or_create(edit, links, at), undecided, true);
 
-  bool unrestored = misses_load || stays_unrestored(edit->cache, request, v);
+  bool unrestored = stays_unrestored(edit->cache, request, links, at);
   snprintf(origin, sizeof origin, "backup %s", request->backup);
   if (unrestored)
     snprintf(origin, sizeof origin, "%s", VOLUME_ORIGIN_PLACEHOLDER);
@@ -218,13 +248,9 @@ static const char *node_of_choice(const struct api_cache *cache, const struct vo
   const Model__VolumeCopy *best = NULL;
 
   for (size_t i = 0; i < links->count; i++) {
-    const Model__VolumeRecord *record = links->volumes[i].record;
-    for (size_t k = 0; !links->volumes[i].replaced && volume_awaits_choice(record) && k < record->n_copies; k++) {
-      const Model__VolumeCopy *copy = record->copies[k];
-      bool is_option = copy->role == MODEL__COPY_ROLE__COPY_OLD && node_can_work(cache, PB_STR(copy->node));
-      if (is_option && (!best || volume_old_copy_rank(copy) > volume_old_copy_rank(best)))
-        best = copy;
-    }
+    const Model__VolumeCopy *copy = links->volumes[i].replaced ? NULL : best_option(cache, links->volumes[i].record);
+    if (copy && (!best || volume_old_copy_rank(copy) > volume_old_copy_rank(best)))
+      best = copy;
   }
   return best ? best->node : "";
 }
@@ -406,7 +432,8 @@ static const Model__VolumeCopy *newest_old_copy(const Model__VolumeRecord *recor
   const Model__VolumeCopy *newest = NULL;
   for (size_t i = 0; record && i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
-    if (copy->role == MODEL__COPY_ROLE__COPY_OLD && (!replaced_by || strcmp(PB_STR(copy->replaced_by), replaced_by) == 0) &&
+    bool is_useless = volume_awaits_choice(record) && copy_is_placeholder(copy);
+    if (copy->role == MODEL__COPY_ROLE__COPY_OLD && !is_useless && (!replaced_by || strcmp(PB_STR(copy->replaced_by), replaced_by) == 0) &&
         (!newest || volume_old_copy_rank(copy) >= volume_old_copy_rank(newest)))
       newest = copy;
   }

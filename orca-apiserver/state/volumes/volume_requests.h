@@ -18,12 +18,13 @@ struct volume_restore {
   const char *project, *slot;
   const char *const *names; /* the volumes that get the backup's content; those that don't exist are created */
   size_t count;
-  const char *node;    /* "": where the volumes are, or, if that node is gone, one that their users may run on */
-  const char *loader;  /* the service whose restore_hook runs; "": none */
-  const char *emptied; /* a volume of the loader whose new copy starts empty; may be NULL */
-  const char *skipped; /* a volume in the backup that gets its data from the dump instead; may be NULL */
-  bool skips_load;     /* a recovery does not load the dump, because a volume of its service is undecided */
-  bool stop;           /* false: it is refused while an instance uses one of the volumes */
+  const char *node;                       /* "": where the volumes are, or, if that node is gone, one that their users may run on */
+  const char *loader;                     /* the service whose restore_hook runs; "": none */
+  const char *emptied;                    /* a volume of the loader whose new copy starts empty; may be NULL */
+  const char *skipped;                    /* a volume in the backup that gets its data from the dump instead; may be NULL */
+  bool stop;                              /* false: it is refused while an instance uses one of the volumes */
+  const char *unloaded[VOLUME_GROUP_MAX]; /* targets of a load that a recovery skips: they become placeholders that await a choice */
+  size_t unloaded_count;
   /* Selects the linked lost volumes that become placeholders: see missing_data.h. May be NULL. */
   bool (*awaits_restore)(const struct api_cache *cache, const Model__VolumeRecord *record);
 };

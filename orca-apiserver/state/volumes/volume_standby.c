@@ -7,6 +7,7 @@
 
 #include "common/bus/pb.h"
 #include "common/text_elide.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 
 #define ROLE(name) MODEL__COPY_ROLE__COPY_##name
 #define NODE_INTERVALS 2  /* that the standby copy's node may be away, as for a reboot, before everything is sent to another */
@@ -67,7 +68,8 @@ int standby_set_find(const struct api_cache *cache, const Model__VolumeRecord *r
 bool standby_set_is_ready(const struct api_cache *cache, const struct standby_set *set) {
   const char *home = volume_home(set->records[0]);
   for (size_t i = 0; i < set->count; i++)
-    if (set->records[i]->state != MODEL__VOLUME_STATE__VOLUME_READY || strcmp(volume_home(set->records[i]), home) != 0)
+    if (set->records[i]->state != MODEL__VOLUME_STATE__VOLUME_READY || volume_is_placeholder(set->records[i]) ||
+        strcmp(volume_home(set->records[i]), home) != 0)
       return false;
   return node_can_work(cache, home);
 }

@@ -471,11 +471,12 @@ def test_the_restore_of_one_volume_does_not_start_a_service_without_its_undecide
         done = c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=180)
         assert done.returncode == 1 and "needs your choice" in done.stdout + done.stderr, done.stdout + done.stderr
         assert not c.running("shop/db")
+        assert not inspect(c)["standby"]["node"], "an empty placeholder is not replicated"
 
         c.ctl(*recovery_advice(c, "is empty")[0].split(), "--yes")
         if hook:
             assert not c.running("shop/db")
-            assert "and also replaces the service's other volumes" in " ".join(c.api("GET", "/api/v1/status").json()["problems"])
+            assert "and also replaces the other volumes in it" in " ".join(c.api("GET", "/api/v1/status").json()["problems"])
             c.ctl(*recovery_advice(c, "is empty", "built")[0].split(), "--yes")
 
         runs_on(c, "n3")
