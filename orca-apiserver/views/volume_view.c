@@ -345,7 +345,7 @@ static struct recovery_option backup_option(const Model__VolumeRecord *record, c
   minute_text(backup->ended_ms, time);
 
   bool has_others = backup->n_volumes > (size_t)names_contain(backup->volumes, backup->n_volumes, record->name);
-  const char *others = has_others && volume_awaits_choice(record) ? ", and also replaces the other volumes in it" : "";
+  const char *others = has_others && volume_awaits_choice(record) ? ", and also replaces the other volumes in it, so run it before any revert" : "";
   char *text = xasprintf(" `orcactl backup restore %s` restores the %s from %s%s.", id, kind, time, others);
   return (struct recovery_option){backup->requested_ms ? backup->requested_ms : backup->ended_ms, text};
 }

@@ -45,8 +45,11 @@ static bool await_database(struct backup_run *run, Model__BackupUse *use, const 
 static bool await_service(struct backup_run *run, Model__Backup *record, const Model__Service *service, const Model__ServiceSpec *spec) {
   const struct controller_context *ctx = run->all->controller->ctx;
   Model__BackupUse *use = record->restore;
-  const struct startup_times times = {
-      .created_ms = use->requested_ms, .started_ms = use->files_ms, .now_ms = controller_now_ms(ctx), .monotonic_ms = controller_monotonic_ms(ctx)};
+  const struct startup_times times = {.created_ms = use->requested_ms,
+                                      .operation = use->operation,
+                                      .started_ms = use->files_ms,
+                                      .now_ms = controller_now_ms(ctx),
+                                      .monotonic_ms = controller_monotonic_ms(ctx)};
 
   struct startup startup = service_startup(ctx->cache, service, times);
   if (startup.result == STARTUP_PENDING)

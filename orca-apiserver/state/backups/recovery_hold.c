@@ -12,7 +12,7 @@
 
 #define ROLE(name) MODEL__COPY_ROLE__COPY_##name
 #define DOUBT(name) MODEL__COPY_DOUBT__DOUBT_##name
-#define REASON_UNDECIDED "the restored state cannot tell which of its copies and backups has the newest data"
+#define REASON_UNDECIDED "the restored state cannot tell which copy or backup has the newest data"
 #define ORDER_MARGIN_MS 1000 /* exceeds the differences that order copies */
 
 /* ---- the start of the hold ---- */
@@ -73,13 +73,16 @@ static bool has_later_activation(const struct api_cache *cache, const Model__Vol
   return copy_activated_ms(cache, copy) > copy->since_ms;
 }
 
-static bool has_sync_after_backup(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
-  const Model__CopyNote *sync = copy->role == ROLE(OLD) ? NULL : copy_last_sync(cache, copy);
-  if (!sync || !sync->complete)
+/* An old copy has the data up to a move or failover. A restore, revert or reset discards it deliberately. */
+static bool has_data_after_backup(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  const Model__CopyNote *sync = copy_last_sync(cache, copy);
+  bool is_complete = sync ? sync->complete : copy->role == ROLE(OLD) && copy->doubt == DOUBT(NONE);
+  int64_t data_ms = sync ? sync->ms : copy->since_ms;
+  if (!is_complete || data_ms <= record->replaced_ms || !volume_can_be_superseded(record))
     return false;
 
   const Model__Backup *backup = volume_newest_backup(cache, record);
-  return !backup || sync->ms > backup->requested_ms;
+  return !backup || data_ms > backup->requested_ms;
 }
 
 /* Returns whether the copy may have newer data than the recorded copy or, if its node is lost, than the backup that would replace it. */
@@ -90,7 +93,7 @@ static bool may_be_newer(const struct api_cache *cache, const Model__VolumeRecor
     return true;
 
   bool is_newer_than_backup = has_later_activation(cache, copy) && !volume_trace_elsewhere(cache, record, copy, TRACE_ANY).backup;
-  return is_newer_than_backup || has_sync_after_backup(cache, record, copy);
+  return is_newer_than_backup || has_data_after_backup(cache, record, copy);
 }
 
 /* The state cannot tell that a volume deployed after it is shared. */

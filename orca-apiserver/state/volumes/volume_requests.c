@@ -440,6 +440,21 @@ static const Model__VolumeCopy *newest_old_copy(const Model__VolumeRecord *recor
   return newest;
 }
 
+/* Returns the copy of a linked volume that goes with a late copy on the node, or NULL. A volume that the recovery replaced has no late copy. */
+static const Model__VolumeCopy *late_companion(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node) {
+  const Model__VolumeCopy *best = volume_late_copy(cache, record);
+  if (best || !record || strcmp(volume_home(record), node) == 0)
+    return best;
+
+  for (size_t i = 0; i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    bool is_option = copy_is_recovery_option(cache, copy) && strcmp(copy->node, node) == 0;
+    if (is_option && (!best || volume_old_copy_rank(copy) > volume_old_copy_rank(best)))
+      best = copy;
+  }
+  return best;
+}
+
 static int join_revert(struct volume_edit *edit, const Model__VolumeRecord *cached, const Model__VolumeCopy *copy,
                        const Model__VolumeOperation *shared, struct err *err) {
   if (check_free(edit->cache, cached, err) < 0 || check_unused(edit->cache, cached, true, err) < 0)
@@ -470,7 +485,7 @@ int volume_begin_revert(struct volume_edit *edit, const Model__VolumeRecord *rec
   bool is_late = copies[0] == volume_late_copy(edit->cache, record);
   for (size_t i = 0; i < links.count; i++) {
     if (i && is_late)
-      copies[i] = volume_late_copy(edit->cache, links.volumes[i].record);
+      copies[i] = late_companion(edit->cache, links.volumes[i].record, copies[0]->node);
     else if (i && copies[0]->replaced_by)
       copies[i] = newest_old_copy(links.volumes[i].record, copies[0]->replaced_by);
     if (copies[i] && strcmp(PB_STR(copies[i]->node), PB_STR(copies[0]->node)) != 0)

@@ -67,6 +67,24 @@ def test_a_removed_node_leaves_its_volume_lost_and_brings_back_an_old_copy():
         assert read(c) == "first"
 
 
+@pytest.mark.long
+def test_a_restore_watches_the_instance_that_was_waiting_for_its_volume(cluster):
+    c = cluster
+    (c.infra / "cluster.toml").write_text(backups.settings(backups.local(c.dir / "disk")))
+    c.deploy("shop", service())
+    write(c, "kept")
+    c.ctl("backup", "create", "shop/db")
+    stop(c)
+    destroy_volumes(*docker_volumes(c))
+    wait_for(lambda: inspect(c)["state"] == "lost", 90, message="the volume is lost")
+    c.ctl("start", "shop/db", check=False)
+    wait_for(lambda: is_pending_for_its_volume(c), 30, message="the service waits")
+
+    done = c.ctl("backup", "restore", "shop.db.1", "--yes", timeout=120)
+    assert "could not be started" not in done.stdout + done.stderr
+    assert read(c) == "kept"
+
+
 def test_a_pruned_volume_is_lost(cluster):
     c = cluster
     c.deploy("shop", service())

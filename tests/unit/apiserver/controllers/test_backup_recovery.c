@@ -803,6 +803,22 @@ static void test_a_later_backup_of_the_lost_node_replaces_a_copy_that_was_active
   world_free(w);
 }
 
+static void test_a_backup_replaces_a_lost_copy_only_if_it_is_newer_than_the_source_of_a_move(void **state) {
+  (void)state;
+  for (int newer = 0; newer < 2; newer++) {
+    struct world *w = held(false);
+    put_found_backup(w, 5, "n1");
+    put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, T0 + (newer ? 4 : 6) * DAY, 0);
+    assert_int_equal(volume_hold_outcome(&w->api.cache, data(w)).undecided, !newer);
+
+    Model__VolumeRecord restored = *data(w);
+    PB_SET(&restored, replaced_ms, volume_copy(data(w), 2)->since_ms);
+    put(w, KEY_VOLUMES "shop/data", &restored.base);
+    assert_false(volume_hold_outcome(&w->api.cache, data(w)).undecided);
+    world_free(w);
+  }
+}
+
 static void test_the_hold_dates_the_state_by_its_own_records(void **state) {
   (void)state;
   for (int64_t event_ms = T0 - HOUR; event_ms <= T0 + HOUR; event_ms += 2 * HOUR) {
@@ -870,6 +886,7 @@ int main(void) {
       cmocka_unit_test(test_an_unreachable_standby_ranks_below_a_later_one_unless_it_was_the_source),
       cmocka_unit_test(test_a_copy_that_returns_after_the_hold_can_outdate_the_active_one),
       cmocka_unit_test(test_a_later_backup_of_the_lost_node_replaces_a_copy_that_was_active_before),
+      cmocka_unit_test(test_a_backup_replaces_a_lost_copy_only_if_it_is_newer_than_the_source_of_a_move),
       cmocka_unit_test(test_the_hold_dates_the_state_by_its_own_records),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
