@@ -127,7 +127,7 @@ static Model__FoundCopy *listed_copy(const Model__NodeVolumes *storage, const ch
   return found ? *found : NULL;
 }
 
-/* Takes the note. NULL deletes the copy's note. */
+/* Takes ownership of `note`. NULL deletes the copy's note. */
 static void set_note(struct copy_notes *notes, const char *copy, json_t *note) {
   const json_t *before = json_object_get(notes->by_copy, copy);
   if (!before && !note)
@@ -175,7 +175,7 @@ static bool may_change_copy(const Node__VolumeTask *task) {
   return task->kind != NODE__VOLUME_TASK_KIND__TASK_READ && task->kind != NODE__VOLUME_TASK_KIND__TASK_RELEASE;
 }
 
-/* The target of a first sync is not listed until that sync creates it. */
+/* Keeps the notes in `ordered`, because Docker lists the target of a first sync only after that sync has created it. */
 static void delete_notes_of_missing_copies(struct copy_notes *notes, const json_t *ordered) {
   const Model__NodeVolumes *storage = notes->agent->node.storage;
   const char *copy;

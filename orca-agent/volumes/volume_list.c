@@ -31,7 +31,7 @@ static int by_name(const void *a, const void *b) {
   return strcmp((*(Model__FoundCopy *const *)a)->name, (*(Model__FoundCopy *const *)b)->name);
 }
 
-/* A size limit is the only option that cannot name other storage. */
+/* Returns whether the data is in Docker's own directory. Any driver option except `size` may mount other storage. */
 static bool is_local(const json_t *volume) {
   const json_t *options = json_object_get(volume, "Options");
   size_t limits = json_object_get(options, "size") != NULL;

@@ -70,7 +70,7 @@ static bool has_choice(const struct api_cache *cache, const Model__Backup *b, co
   return false;
 }
 
-/* A volume that only the load would fill must not pass for an empty one. The restore of a linked volume may have emptied it already. */
+/* Marks the volumes that the skipped dump would fill, so that no service starts on them. An earlier restore may have emptied them. */
 static void skip_load(const struct api_cache *cache, const Model__Backup *b, const struct restore_rules *rules, struct volume_restore *request) {
   for (size_t i = 0; rules->spec && i < rules->spec->n_volumes && request->unloaded_count < VOLUME_GROUP_MAX; i++) {
     const char *name = PB_STR(rules->spec->volumes[i]->source);

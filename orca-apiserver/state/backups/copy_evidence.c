@@ -148,7 +148,7 @@ struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, co
   if (!newest.node || newest.ms <= after_ms || strcmp(newest.node, PB_STR(copy->node)) == 0)
     return (struct volume_use_trace){0};
 
-  /* The copy must rank below everything that the other node has left. */
+  /* Use the earliest time, so that the copy ranks below the other node's backup and copies. */
   if (backup.node && backup.ms > after_ms && strcmp(backup.node, newest.node) == 0)
     newest.ms = MIN(newest.ms, backup.ms);
 
