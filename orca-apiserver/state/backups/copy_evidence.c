@@ -124,6 +124,20 @@ int64_t volume_last_note_ms(const struct api_cache *cache, const Model__VolumeRe
   return newest_note_trace(cache, record).ms;
 }
 
+struct volume_use_trace volume_last_trace(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const Model__VolumeCopy *current = volume_current(record);
+  struct volume_use_trace last = newest_note_trace(cache, record);
+  if (current && (!last.node || copy_activated_ms(cache, current) >= last.ms))
+    last = (struct volume_use_trace){PB_STR(current->node), copy_activated_ms(cache, current), NULL};
+
+  const Model__Backup *backup = volume_newest_backup(cache, record);
+  if (!backup || backup->requested_ms < last.ms)
+    return last;
+
+  const char *node = backup_trace(cache, record).node;
+  return (struct volume_use_trace){node ? node : last.node, backup->requested_ms, backup};
+}
+
 /* A node that completed a sync was connected, so it has missed no earlier change of the active copy. */
 static int64_t active_since_ms(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
   int64_t since_ms = copy_is_untracked(cache, copy) ? copy_created_ms(copy) : copy->since_ms;

@@ -38,6 +38,9 @@ struct volume_use_trace {
   const Model__Backup *backup; /* NULL: it is a note */
 };
 
+/* Returns the volume's newest trace, which may be the activation in the restored state. */
+struct volume_use_trace volume_last_trace(const struct api_cache *cache, const Model__VolumeRecord *record);
+
 enum volume_trace_kinds { TRACE_ANY, TRACE_NOTE }; /* TRACE_NOTE ignores a backup from another node than the copy's */
 
 /* Returns the volume's newest trace if it is from another node than the copy's, and later than both the restored state and the copy's earliest

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/state/backups/backup_state.h"
@@ -364,10 +365,47 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
     PB_SET(kept, since_ms, activated_ms);
 }
 
+/* Stores what volume_late_copy() needs to judge the copies of nodes that return later. */
+static void record_recovery(struct volume_edit *edit, const Model__VolumeRecord *cached) {
+  if (!volume_exists(cached) || !volume_can_be_superseded(cached))
+    return;
+
+  const Model__VolumeCopy *kept = choose_copy(edit->cache, cached).copy;
+  struct volume_use_trace last = volume_last_trace(edit->cache, cached);
+  const char *node = kept ? kept->node : PB_STR(last.node);
+
+  Model__VolumeRecord *record = volume_edit_record(edit, cached);
+  bool is_lost = true;
+  for (size_t i = 0; i < cached->n_copies; i++) {
+    const Model__VolumeCopy *copy = cached->copies[i];
+    Model__VolumeCopy *changed = PB_BORROW(volume_copy(record, copy->number));
+    assert(changed);
+
+    changed->has_unseen = changed->unseen = !copy_reported(edit->cache, copy);
+    if (copy_is_candidate(edit->cache, copy) && strcmp(copy->node, node) == 0)
+      is_lost = false;
+  }
+
+  pb_free(record->recovery);
+  Model__VolumeRecovery *recovery = record->recovery = pb_new(&model__volume_recovery__descriptor);
+  recovery->node = xstrdup(node);
+  PB_SET(recovery, ms, edit->now_ms);
+  PB_SET(recovery, used_ms, last.ms);
+  PB_SET(recovery, lost, is_lost);
+
+  const Model__VolumeCopy *current = volume_current(cached);
+  if (current) {
+    recovery->copy = xstrdup(current->name);
+    PB_SET(recovery, activated_ms, copy_activated_ms(edit->cache, current));
+  }
+}
+
 void volumes_release_cluster(struct volume_edit *edit) {
   struct api_records all = api_records_with_sandboxes(edit->cache, API_VOLUMES);
-  for (const Model__VolumeRecord *record; (record = api_next(&all));)
+  for (const Model__VolumeRecord *record; (record = api_next(&all));) {
+    record_recovery(edit, record);
     release_volume(edit, record);
+  }
 
   put_hold(edit->cache, 0, 0, edit->txn);
 }

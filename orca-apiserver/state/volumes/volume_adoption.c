@@ -259,6 +259,8 @@ static void adopt(struct volume_edit *edit, Model__VolumeRecord *record, const c
   Model__VolumeCopy *copy = add_found_copy(edit, record, shared ? "" : node, found->name, trusted || shared);
   if (!trusted && !shared && !cluster_is_held(edit->cache)) /* the end of a hold dates all copies */
     date_by_sync(copy, found);
+  if (record->recovery && (!found->note || found->note->ms < record->recovery->ms))
+    PB_SET(copy, unseen, true);
   if (trusted || shared)
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_READY, NULL);
   volume_edit_event(edit, record, trusted ? "info" : "warn", "volume.copy_found", "has an untracked copy on %s: %s %u", node,

@@ -135,6 +135,8 @@ void volume_create(const struct volume_edit *edit, Model__VolumeRecord *record, 
   record->has_unused_ms = 0;
   record->has_undecided = record->undecided = false;
   record->unused_ms = 0;
+  pb_free(record->recovery);
+  record->recovery = NULL;
   volume_set_state(record, state, NULL);
 }
 

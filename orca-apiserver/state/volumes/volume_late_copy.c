@@ -3,46 +3,95 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 
-struct noted_copy {
-  const Model__VolumeCopy *copy;
-  const Model__CopyNote *note;
+/* A copy with its last activation or complete sync. */
+struct dated_copy {
+  const Model__VolumeCopy *copy; /* NULL: there is no such evidence */
+  int64_t ms;
+  const char *source; /* of a sync; NULL for an activation */
 };
 
-/* Returns NULL unless the copy's note is from a later activation than the active copy's. */
-static const Model__CopyNote *later_note(const struct api_cache *cache, const Model__VolumeCopy *current, const Model__VolumeCopy *copy) {
-  if (copy->role != MODEL__COPY_ROLE__COPY_OLD || !node_can_work(cache, PB_STR(copy->node)))
-    return NULL;
+static const Model__FoundCopy *available_copy(const struct api_cache *cache, const Model__VolumeCopy *copy) {
+  return node_can_work(cache, PB_STR(copy->node)) ? node_found_copy(cache, copy->node, copy->name) : NULL;
+}
 
-  const Model__FoundCopy *found = node_found_copy(cache, copy->node, copy->name);
-  const Model__CopyNote *note = found ? found->note : NULL;
-  if (!note || note->ms <= current->since_ms)
-    return NULL;
+static struct dated_copy date_old_copy(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  const Model__FoundCopy *found = copy->role == MODEL__COPY_ROLE__COPY_OLD ? available_copy(cache, copy) : NULL;
+  if (!found)
+    return (struct dated_copy){0};
 
-  bool is_sync_from_elsewhere = note->complete && strcmp(PB_STR(note->source), PB_STR(current->node)) != 0;
-  return note->activated || is_sync_from_elsewhere ? note : NULL;
+  const Model__CopyNote *note = found->note;
+  if (note && note->activated)
+    return (struct dated_copy){copy, note->ms, NULL};
+  if (note && note->complete)
+    return (struct dated_copy){copy, note->ms, PB_STR(note->source)};
+
+  /* A volume that never had a second copy has no note. */
+  if (!note && record->recovery && strcmp(PB_STR(record->recovery->copy), copy->name) == 0)
+    return (struct dated_copy){copy, record->recovery->activated_ms, NULL};
+  return (struct dated_copy){0};
+}
+
+/* Returns whether the copy has data from a later activation than that of the node's copy, which was active at `ms`. */
+static bool supersedes(struct dated_copy dated, const char *node, int64_t ms) {
+  return dated.ms > ms && (!dated.source || strcmp(dated.source, node) != 0);
+}
+
+/* Returns whether the copy has writes that the lost node accepted after the data that replaced its copy. */
+static bool has_lost_writes(const Model__VolumeRecord *record, struct dated_copy dated) {
+  const Model__VolumeRecovery *recovery = record->recovery;
+  if (!recovery->lost || record->replaced_ms < recovery->ms)
+    return false;
+
+  if (dated.source)
+    return dated.ms > recovery->used_ms;
+  return strcmp(dated.copy->node, PB_STR(recovery->node)) == 0 && dated.ms >= recovery->activated_ms;
+}
+
+static bool is_late(const Model__VolumeRecord *record, struct dated_copy dated) {
+  /* A state can also be restored without a hold, which records no recovery. */
+  const Model__VolumeCopy *current = volume_current(record);
+  if (supersedes(dated, PB_STR(current->node), current->since_ms))
+    return true;
+
+  const Model__VolumeRecovery *recovery = record->recovery;
+  if (!recovery || !dated.copy->unseen)
+    return false;
+  return supersedes(dated, PB_STR(recovery->node), recovery->used_ms) || has_lost_writes(record, dated);
 }
 
 const Model__VolumeCopy *volume_late_copy(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  const Model__VolumeCopy *current = volume_current(record);
-  if (!current || record->state != MODEL__VOLUME_STATE__VOLUME_READY || !volume_can_be_superseded(record))
+  if (!volume_current(record) || record->state != MODEL__VOLUME_STATE__VOLUME_READY)
+    return NULL;
+  if (!volume_can_be_superseded(record) || volume_awaits_choice(record))
     return NULL;
 
-  struct noted_copy activated = {0}, synced = {0};
+  struct dated_copy activated = {0}, synced = {0};
   for (size_t i = 0; i < record->n_copies; i++) {
-    const Model__CopyNote *note = later_note(cache, current, record->copies[i]);
-    if (!note)
+    struct dated_copy dated = date_old_copy(cache, record, record->copies[i]);
+    if (!dated.copy || !is_late(record, dated))
       continue;
 
-    struct noted_copy *newest = note->activated ? &activated : &synced;
-    if (!newest->note || note->ms > newest->note->ms)
-      *newest = (struct noted_copy){record->copies[i], note};
+    struct dated_copy *newest = dated.source ? &synced : &activated;
+    if (!newest->copy || dated.ms > newest->ms)
+      *newest = dated;
   }
 
   if (!activated.copy || !synced.copy)
     return activated.copy ? activated.copy : synced.copy;
 
   /* The source of a sync has at least its data. */
-  bool was_replaced = synced.note->ms > activated.note->ms && strcmp(PB_STR(synced.note->source), activated.copy->node) != 0;
+  bool was_replaced = synced.ms > activated.ms && strcmp(synced.source, activated.copy->node) != 0;
   return was_replaced ? synced.copy : activated.copy;
+}
+
+void volume_dismiss_late_copies(const struct api_cache *cache, Model__VolumeRecord *record) {
+  /* A recovery restores a lost volume without asking again, even if a copy has appeared in the meantime. */
+  if (!volume_is_reachable(cache, record) && !record->undecided)
+    return;
+
+  for (size_t i = 0; i < record->n_copies; i++)
+    if (available_copy(cache, record->copies[i]))
+      record->copies[i]->has_unseen = record->copies[i]->unseen = false;
 }

@@ -11,6 +11,7 @@
 #include "orca-apiserver/state/volumes/rollback_members.h"
 #include "orca-apiserver/state/volumes/stopped_members.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
+#include "orca-apiserver/state/volumes/volume_late_copy.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 
 #define STOP_LIMIT_MS INT64_C(600000)      /* for the users to end; a job may take longer than any service */
@@ -166,6 +167,7 @@ static void record_replacement(const struct api_cache *cache, Model__VolumeRecor
     return;
   }
 
+  volume_dismiss_late_copies(cache, record);
   PB_SET(record, reset_ms, is_reset(record) ? now_ms : 0);
   PB_SET(record, replaced_ms, now_ms);
 }

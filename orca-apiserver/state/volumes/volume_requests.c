@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/cleanup.h"
 #include "common/mutant.h"
 #include "common/spec/spec_table.h"
 #include "orca-apiserver/state/members.h"
@@ -440,7 +441,7 @@ static const Model__VolumeCopy *newest_old_copy(const Model__VolumeRecord *recor
   return newest;
 }
 
-/* Returns the copy of a linked volume that goes with a late copy on the node, or NULL. A volume that the recovery replaced has no late copy. */
+/* Returns the copy of a linked volume that goes with a late copy on the node, or NULL. */
 static const Model__VolumeCopy *late_companion(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node) {
   const Model__VolumeCopy *best = volume_late_copy(cache, record);
   if (best || !record || strcmp(volume_home(record), node) == 0)
@@ -644,13 +645,16 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
   api_set_text(&to->reason, record->reason);
   to->created_ms = record->created_ms;
   to->has_undecided = to->undecided = record->undecided;
+  to->recovery = TAKE(from->recovery);
   PB_SET(to, reset_ms, record->reset_ms);
   PB_SET(to, replaced_ms, record->replaced_ms);
   PB_SET(to, replaced_before_instance, 0);
   PB_SET(to, reverted_before_instance, 0);
   PB_SET(to, restore_round, record->restore_round);
-  for (size_t i = 0; i < to->n_copies; i++)
+  for (size_t i = 0; i < to->n_copies; i++) {
     PB_SET(to->copies[i], before_round, 0);
+    to->copies[i]->has_unseen = to->copies[i]->unseen = false;
+  }
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     Model__VolumeCopy *moved = volume_add_copy(edit, to, PB_STR(copy->node), copy->name, copy->role, copy->origin);
@@ -658,6 +662,7 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
     moved->since_ms = is_activated ? edit->now_ms : copy->since_ms;
     moved->has_doubt = copy->has_doubt;
     moved->doubt = copy->doubt;
+    moved->has_unseen = moved->unseen = copy->unseen;
     moved->has_moment_ms = copy->has_moment_ms;
     moved->moment_ms = copy->moment_ms;
     moved->has_expires_ms = copy->has_expires_ms;

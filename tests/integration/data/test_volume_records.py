@@ -463,6 +463,34 @@ def test_a_recovery_notices_a_newer_copy_whose_service_was_stopped(returns):
 
 @pytest.mark.long
 @pytest.mark.timeout(400)
+def test_status_reports_the_newer_copy_of_a_restored_volume_when_its_node_returns():
+    with Cluster() as c:
+        n2 = c.join("n2")
+        (c.infra / "cluster.toml").write_text(backups.settings(backups.local(c.dir / "disk")))
+        deploy_on(c, "n2", service())
+        write(c, "saved")
+        c.ctl("backup", "create", "shop/db")
+        store_snapshot(c, "save")
+        write(c, "newer")
+
+        n2.cut_power()
+        restore_state(c)
+        wait_for(lambda: not recovery(c)["waits_for"] and recovery(c)["silent_nodes"] == ["n2"], 150, every=0.5, message="the plan is final")
+        c.ctl("backup", "restore", "--all", "--yes", timeout=180)
+        runs_on(c, "n1")
+        assert read(c) == "saved"
+
+        n2.start()
+        advice = wait_for(lambda: recovery_advice(c, "may be outdated"), 60, message="status reports the newer copy")
+        assert c.ctl("status", check=False).stdout.startswith("Not healthy")
+
+        c.ctl(*advice[0].split(), "--yes")
+        runs_on(c, "n2")
+        assert read(c) == "newer" and not recovery_advice(c, "may be outdated")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
 @pytest.mark.parametrize("hook", [False, True], ids=["files", "restore-hook"])
 def test_the_restore_of_one_volume_does_not_start_a_service_without_its_undecided_one(hook):
     volumes = 'volumes = [{ source = "data", target = "/data", replicate = "1s" }, "files:/files"%s]\n' % (', "built:/built"' if hook else "")

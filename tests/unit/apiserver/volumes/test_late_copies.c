@@ -1,0 +1,187 @@
+/* Copies on nodes that return after a recovery. */
+#include "tests/unit/apiserver/volumes/recovery_world.h"
+
+#include "orca-apiserver/state/volumes/volume_adoption.h"
+#include "orca-apiserver/state/volumes/volume_late_copy.h"
+#include "orca-apiserver/state/volumes/volume_operation.h"
+
+static uint32_t late_number(const struct world *w) {
+  const Model__VolumeCopy *copy = volume_late_copy(&w->api.cache, data(w));
+  return copy ? copy->number : 0;
+}
+
+/* Runs an operation on day 11 that activates the copy, or a new one on the node if `copy` is 0. */
+static void switch_to(struct world *w, Model__VolumeWork work, const char *node, uint32_t copy) {
+  Model__VolumeOperation shared = MODEL__VOLUME_OPERATION__INIT;
+  shared.id = TEXT("switch");
+  shared.node = TEXT(node);
+  PB_SET(&shared, work, work);
+
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  edit.now_ms = T0 + 11 * DAY;
+  Model__VolumeRecord *record = volume_edit_record(&edit, data(w));
+  Model__VolumeOperation *operation = volume_operation_join(&edit, record, &shared);
+  PB_SET(operation, copy, copy ? copy : volume_add_copy(&edit, record, node, NULL, MODEL__COPY_ROLE__COPY_NEW, "test")->number);
+  PB_SET(operation, phase, MODEL__VOLUME_PHASE__VOLUME_PHASE_FINISH);
+  volume_edit_end(&edit);
+  commit(w, txn);
+
+  struct volume_group group;
+  assert_true(volume_group_find(&w->api.cache, "shop", "switch", &group));
+  txn = storec_txn_new();
+  edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  edit.now_ms = T0 + 11 * DAY;
+  volume_operation_advance(&edit, &group);
+  volume_edit_end(&edit);
+  commit(w, txn);
+  assert_string_equal(volume_home(data(w)), node);
+}
+
+static void restore_on_n1(struct world *w) {
+  date_after_release(w, 1);
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0);
+}
+
+/* The node returns on day 12 with a copy that the record lacks, and that was activated at `ms`. */
+static uint32_t return_with_copy(struct world *w, const char *node, int64_t ms) {
+  put_node(w, node, true, "-9-9-shop.data");
+  report_activation(w, node, ms);
+
+  AUTO_PB Model__NodeStatus *status = (void *)pb_clone(&api_cache_node_status(&w->api.cache, node)->base);
+  status->storage->copies[0]->volume = xstrdup("shop/data");
+
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  edit.now_ms = T0 + 12 * DAY;
+  volumes_adopt_found(&edit, status);
+  volume_edit_end(&edit);
+  commit(w, txn);
+  return data(w)->last_copy;
+}
+
+static void test_a_copy_that_returns_after_the_hold_can_outdate_the_active_one(void **state) {
+  (void)state;
+  for (int later = 0; later < 2; later++) {
+    struct world *w = held(false);
+    put_untracked_copy(w, "n1", "-1-2-shop.data");
+    use_copy_on(w, "n1");
+    report_activation(w, "n1", T0 + 5 * DAY);
+    assert_int_equal(date_after_release(w, 2), T0 + 5 * DAY);
+
+    put_untracked_copy(w, "n3", "-2-3-shop.data");
+    report_activation(w, "n3", T0 + (later ? 6 : 4) * DAY);
+    assert_int_equal(volume_late_copy(&w->api.cache, data(w)) == volume_copy(data(w), 3), later);
+
+    put_untracked_copy(w, "n4", "-3-4-shop.data");
+    report_sync(w, "n4", later ? "n3" : "n5", T0 + 7 * DAY, true);
+    assert_int_equal(volume_late_copy(&w->api.cache, data(w))->number, later ? 3 : 4);
+    world_free(w);
+  }
+}
+
+static void test_the_lost_copy_outdates_its_backup_until_the_user_chooses(void **state) {
+  (void)state;
+  for (int reverts = 0; reverts < 2; reverts++) {
+    struct world *w = held(false);
+    restore_on_n1(w);
+    assert_int_equal(late_number(w), 0);
+
+    put_node(w, "n2", true, "shop.data");
+    assert_int_equal(late_number(w), 1);
+
+    if (reverts)
+      switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, "n2", 1);
+    restore_on_n1(w);
+    assert_int_equal(late_number(w), 0);
+    world_free(w);
+  }
+}
+
+static void test_a_copy_that_was_replaced_before_the_backup_is_not_late(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  put_found_backup(w, 5, "n3");
+  restore_on_n1(w);
+
+  put_node(w, "n2", true, "shop.data");
+  assert_int_equal(late_number(w), 0);
+
+  uint32_t source = return_with_copy(w, "n3", T0 + 4 * DAY);
+  assert_int_equal(late_number(w), source);
+  world_free(w);
+}
+
+static void test_a_returning_standby_is_late_only_if_it_is_newer_than_the_restored_backup(void **state) {
+  (void)state;
+  for (int newer = 0; newer < 2; newer++) {
+    struct world *w = held(false);
+    put_standby(w, 0);
+    put_node(w, "n1", false, NULL);
+    put_node(w, "n3", true, NULL);
+    put_found_backup(w, 5, "n2");
+    date_after_release(w, 1);
+    switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n3", 0);
+
+    put_node(w, "n1", true, "-1-2-shop.data");
+    report_sync(w, "n1", "n2", T0 + (newer ? 6 : 4) * DAY, true);
+    assert_int_equal(late_number(w), newer ? 2 : 0);
+    world_free(w);
+  }
+}
+
+static void test_the_standby_of_a_kept_volume_is_not_late_after_a_move_or_restore(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  use_copy_on(w, "n2");
+  put_standby(w, 0);
+  put_node(w, "n1", false, NULL);
+  put_node(w, "n3", true, NULL);
+  date_after_release(w, 1);
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, "n3", 0);
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n3", 0);
+
+  put_node(w, "n1", true, "-1-2-shop.data");
+  report_sync(w, "n1", "n2", T0 + 6 * DAY, true);
+  assert_int_equal(late_number(w), 0);
+  world_free(w);
+}
+
+static void test_a_move_does_not_hide_a_late_copy(void **state) {
+  (void)state;
+  for (int returns_first = 0; returns_first < 2; returns_first++) {
+    struct world *w = held(true);
+    date_after_release(w, 1);
+
+    uint32_t late = returns_first ? return_with_copy(w, "n3", T0 + 6 * DAY) : 0;
+    switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, "n1", 0);
+    if (!returns_first)
+      late = return_with_copy(w, "n3", T0 + 6 * DAY);
+
+    assert_int_equal(late_number(w), late);
+    world_free(w);
+  }
+}
+
+static void test_a_copy_that_was_activated_after_the_recovery_is_not_late(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  restore_on_n1(w);
+
+  return_with_copy(w, "n3", T0 + 10 * DAY + HOUR);
+  assert_int_equal(late_number(w), 0);
+  world_free(w);
+}
+
+int main(void) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_a_copy_that_returns_after_the_hold_can_outdate_the_active_one),
+      cmocka_unit_test(test_the_lost_copy_outdates_its_backup_until_the_user_chooses),
+      cmocka_unit_test(test_a_copy_that_was_replaced_before_the_backup_is_not_late),
+      cmocka_unit_test(test_a_returning_standby_is_late_only_if_it_is_newer_than_the_restored_backup),
+      cmocka_unit_test(test_the_standby_of_a_kept_volume_is_not_late_after_a_move_or_restore),
+      cmocka_unit_test(test_a_move_does_not_hide_a_late_copy),
+      cmocka_unit_test(test_a_copy_that_was_activated_after_the_recovery_is_not_late),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
