@@ -487,7 +487,7 @@ static void mark_lost(struct volume_edit *edit, const struct recovery_volume *v)
     return;
   Model__VolumeRecord *record = volume_edit_open(edit, v->project, v->name, v->slot);
   if (!volume_exists(record))
-    volume_create(edit, record, MODEL__VOLUME_STORAGE__STORAGE_DOCKER, MODEL__VOLUME_STATE__VOLUME_LOST);
+    volume_create_lost(edit, record, v->backup);
   if (record->state != MODEL__VOLUME_STATE__VOLUME_FILLING || v->backup || v->database)
     volume_set_state(record, MODEL__VOLUME_STATE__VOLUME_LOST, NOT_FOUND);
 

@@ -365,6 +365,18 @@ static void release_volume(struct volume_edit *edit, const Model__VolumeRecord *
     PB_SET(kept, since_ms, activated_ms);
 }
 
+static Model__VolumeRecovery *add_recovery(const struct volume_edit *edit, Model__VolumeRecord *record, const char *node, int64_t used_ms,
+                                           bool lost) {
+  pb_free(record->recovery);
+  Model__VolumeRecovery *recovery = record->recovery = pb_new(&model__volume_recovery__descriptor);
+
+  recovery->node = xstrdup(node);
+  PB_SET(recovery, ms, edit->now_ms);
+  PB_SET(recovery, used_ms, used_ms);
+  PB_SET(recovery, lost, lost);
+  return recovery;
+}
+
 /* Stores what volume_late_copy() needs to judge the copies of nodes that return later. */
 static void record_recovery(struct volume_edit *edit, const Model__VolumeRecord *cached) {
   if (!volume_exists(cached) || !volume_can_be_superseded(cached))
@@ -386,18 +398,22 @@ static void record_recovery(struct volume_edit *edit, const Model__VolumeRecord 
       is_lost = false;
   }
 
-  pb_free(record->recovery);
-  Model__VolumeRecovery *recovery = record->recovery = pb_new(&model__volume_recovery__descriptor);
-  recovery->node = xstrdup(node);
-  PB_SET(recovery, ms, edit->now_ms);
-  PB_SET(recovery, used_ms, last.ms);
-  PB_SET(recovery, lost, is_lost);
-
+  Model__VolumeRecovery *recovery = add_recovery(edit, record, node, last.ms, is_lost);
   const Model__VolumeCopy *current = volume_current(cached);
   if (current) {
     recovery->copy = xstrdup(current->name);
     PB_SET(recovery, activated_ms, copy_activated_ms(edit->cache, current));
   }
+}
+
+void volume_create_lost(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__Backup *backup) {
+  volume_create(edit, record, MODEL__VOLUME_STORAGE__STORAGE_DOCKER, MODEL__VOLUME_STATE__VOLUME_LOST);
+  if (!backup)
+    return;
+
+  char first_copy[VOLUME_COPY_MAX];
+  volume_plain_copy(first_copy, record->project, record->name);
+  add_recovery(edit, record, PB_STR(backup->node), backup->requested_ms, true)->copy = xstrdup(first_copy);
 }
 
 void volumes_release_cluster(struct volume_edit *edit) {

@@ -61,23 +61,18 @@ static bool is_late(const Model__VolumeRecord *record, struct dated_copy dated) 
   return supersedes(dated, PB_STR(recovery->node), recovery->used_ms) || has_lost_writes(record, dated);
 }
 
-const Model__VolumeCopy *volume_late_copy(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  if (!volume_current(record) || record->state != MODEL__VOLUME_STATE__VOLUME_READY)
-    return NULL;
-  if (!volume_can_be_superseded(record) || volume_awaits_choice(record))
-    return NULL;
+struct newest_copies {
+  struct dated_copy activated, synced;
+};
 
-  struct dated_copy activated = {0}, synced = {0};
-  for (size_t i = 0; i < record->n_copies; i++) {
-    struct dated_copy dated = date_old_copy(cache, record, record->copies[i]);
-    if (!dated.copy || !is_late(record, dated))
-      continue;
+static void consider(struct newest_copies *newest, struct dated_copy dated) {
+  struct dated_copy *rival = dated.source ? &newest->synced : &newest->activated;
+  if (!rival->copy || dated.ms > rival->ms)
+    *rival = dated;
+}
 
-    struct dated_copy *newest = dated.source ? &synced : &activated;
-    if (!newest->copy || dated.ms > newest->ms)
-      *newest = dated;
-  }
-
+static const Model__VolumeCopy *newest_of(const struct newest_copies *newest) {
+  struct dated_copy activated = newest->activated, synced = newest->synced;
   if (!activated.copy || !synced.copy)
     return activated.copy ? activated.copy : synced.copy;
 
@@ -86,12 +81,36 @@ const Model__VolumeCopy *volume_late_copy(const struct api_cache *cache, const M
   return was_replaced ? synced.copy : activated.copy;
 }
 
-void volume_dismiss_late_copies(const struct api_cache *cache, Model__VolumeRecord *record) {
-  /* A recovery restores a lost volume without asking again, even if a copy has appeared in the meantime. */
-  if (!volume_is_reachable(cache, record) && !record->undecided)
-    return;
+const Model__VolumeCopy *volume_late_copy(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  if (!volume_current(record) || record->state != MODEL__VOLUME_STATE__VOLUME_READY)
+    return NULL;
+  if (!volume_can_be_superseded(record) || volume_awaits_choice(record))
+    return NULL;
 
-  for (size_t i = 0; i < record->n_copies; i++)
-    if (available_copy(cache, record->copies[i]))
-      record->copies[i]->has_unseen = record->copies[i]->unseen = false;
+  struct newest_copies newest = {0};
+  for (size_t i = 0; i < record->n_copies; i++) {
+    struct dated_copy dated = date_old_copy(cache, record, record->copies[i]);
+    if (dated.copy && is_late(record, dated))
+      consider(&newest, dated);
+  }
+  return newest_of(&newest);
+}
+
+const Model__VolumeCopy *volume_last_noted_copy(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node) {
+  struct newest_copies newest = {0};
+
+  for (size_t i = 0; i < record->n_copies; i++) {
+    struct dated_copy dated = date_old_copy(cache, record, record->copies[i]);
+    if (dated.copy && !copy_is_placeholder(dated.copy) && strcmp(dated.copy->node, node) == 0)
+      consider(&newest, dated);
+  }
+  return newest_of(&newest);
+}
+
+void volume_dismiss_late_copies(const struct api_cache *cache, Model__VolumeRecord *record, int64_t decided_ms) {
+  for (size_t i = 0; i < record->n_copies; i++) {
+    Model__VolumeCopy *copy = record->copies[i];
+    if (available_copy(cache, copy) && api_cache_node_status(cache, copy->node)->since_ms <= decided_ms)
+      copy->has_unseen = copy->unseen = false;
+  }
 }

@@ -4,10 +4,13 @@
 
 #include "orca-apiserver/state/volumes/volume_lookup.h"
 
-/* Returns the newest old copy with later data than the recovery could see, or NULL. Accepts NULL. */
+/* Returns the newest old copy that has newer data than the active one and was unreachable during a recovery, or NULL. Accepts NULL. */
 const Model__VolumeCopy *volume_late_copy(const struct api_cache *cache, const Model__VolumeRecord *record);
 
-/* Call this before a restore, revert or reset replaces the content. The user has then chosen against the copies that `status` could list. */
-void volume_dismiss_late_copies(const struct api_cache *cache, Model__VolumeRecord *record);
+/* Returns the node's old copy with the newest data according to its notes, or NULL if they date none. */
+const Model__VolumeCopy *volume_last_noted_copy(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node);
+
+/* Records that the user has decided against the copies that were reachable at `decided_ms`. */
+void volume_dismiss_late_copies(const struct api_cache *cache, Model__VolumeRecord *record, int64_t decided_ms);
 
 #endif

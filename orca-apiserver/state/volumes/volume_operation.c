@@ -10,8 +10,8 @@
 #include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/rollback_members.h"
 #include "orca-apiserver/state/volumes/stopped_members.h"
-#include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/volumes/volume_late_copy.h"
+#include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 
 #define STOP_LIMIT_MS INT64_C(600000)      /* for the users to end; a job may take longer than any service */
@@ -167,7 +167,9 @@ static void record_replacement(const struct api_cache *cache, Model__VolumeRecor
     return;
   }
 
-  volume_dismiss_late_copies(cache, record);
+  if (!op->by_recovery && !copy_is_placeholder(volume_copy(record, op->copy)))
+    volume_dismiss_late_copies(cache, record, op->requested_ms);
+
   PB_SET(record, reset_ms, is_reset(record) ? now_ms : 0);
   PB_SET(record, replaced_ms, now_ms);
 }

@@ -272,6 +272,7 @@ int volume_begin_restore(struct volume_edit *edit, const struct volume_restore *
 
   Model__VolumeOperation shared = operation_of(request->id, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, node);
   shared.backup = PB_BORROW(request->backup);
+  shared.has_by_recovery = shared.by_recovery = request->by_recovery;
   shared.loader = *request->loader ? PB_BORROW(request->loader) : NULL;
   for (size_t i = 0; i < links.count; i++)
     if (join_restore(edit, request, &links, i, &shared, err) < 0)
@@ -447,6 +448,10 @@ static const Model__VolumeCopy *late_companion(const struct api_cache *cache, co
   if (best || !record || strcmp(volume_home(record), node) == 0)
     return best;
 
+  best = volume_last_noted_copy(cache, record, node);
+  if (best)
+    return best;
+
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
     bool is_option = copy_is_recovery_option(cache, copy) && strcmp(copy->node, node) == 0;
@@ -589,6 +594,8 @@ int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, u
       volume_set_role(edit, changed, record->copies[i]->number, MODEL__COPY_ROLE__COPY_DISCARDED, false);
   }
   if (number) {
+    if (copy == volume_late_copy(edit->cache, record))
+      volume_dismiss_late_copies(edit->cache, changed, edit->now_ms);
     volume_edit_event(edit, record, "info", "volume.copy_removed", "had its old copy %u on %s deleted", number, PB_STR(copy->node));
     return 0;
   }

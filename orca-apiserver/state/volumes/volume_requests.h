@@ -23,6 +23,7 @@ struct volume_restore {
   const char *emptied;                    /* a volume of the loader whose new copy starts empty; may be NULL */
   const char *skipped;                    /* a volume in the backup that gets its data from the dump instead; may be NULL */
   bool stop;                              /* false: it is refused while an instance uses one of the volumes */
+  bool by_recovery;                       /* see VolumeOperation */
   const char *unloaded[VOLUME_GROUP_MAX]; /* targets of a load that a recovery skips: they become placeholders that await a choice */
   size_t unloaded_count;
   /* Selects the linked lost volumes that become placeholders: see missing_data.h. May be NULL. */

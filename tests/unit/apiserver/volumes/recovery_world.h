@@ -38,6 +38,7 @@ static inline void expect_plan_and_release(struct world *w, const char *expected
   }
   assert_string_equal(buf_str(&text), expected);
   struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  edit.now_ms = T0 + 10 * DAY;
   recovery_release(&edit, &plan);
   volume_edit_end(&edit);
   recovery_plan_fini(&plan);

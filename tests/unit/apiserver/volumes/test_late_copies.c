@@ -4,6 +4,7 @@
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/volumes/volume_late_copy.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
+#include "orca-apiserver/state/volumes/volume_requests.h"
 
 static uint32_t late_number(const struct world *w) {
   const Model__VolumeCopy *copy = volume_late_copy(&w->api.cache, data(w));
@@ -11,8 +12,9 @@ static uint32_t late_number(const struct world *w) {
 }
 
 /* Runs an operation on day 11 that activates the copy, or a new one on the node if `copy` is 0. */
-static void switch_to(struct world *w, Model__VolumeWork work, const char *node, uint32_t copy) {
+static void run_operation(struct world *w, Model__VolumeWork work, const char *node, uint32_t copy, bool by_recovery) {
   Model__VolumeOperation shared = MODEL__VOLUME_OPERATION__INIT;
+  PB_SET(&shared, by_recovery, by_recovery);
   shared.id = TEXT("switch");
   shared.node = TEXT(node);
   PB_SET(&shared, work, work);
@@ -38,16 +40,17 @@ static void switch_to(struct world *w, Model__VolumeWork work, const char *node,
   assert_string_equal(volume_home(data(w)), node);
 }
 
+static void switch_to(struct world *w, Model__VolumeWork work, const char *node, uint32_t copy) {
+  run_operation(w, work, node, copy, false);
+}
+
 static void restore_on_n1(struct world *w) {
   date_after_release(w, 1);
   switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0);
 }
 
-/* The node returns on day 12 with a copy that the record lacks, and that was activated at `ms`. */
-static uint32_t return_with_copy(struct world *w, const char *node, int64_t ms) {
-  put_node(w, node, true, "-9-9-shop.data");
-  report_activation(w, node, ms);
-
+/* Returns the number that the node's copy gets on day 12. */
+static uint32_t adopt_copy_of(struct world *w, const char *node) {
   AUTO_PB Model__NodeStatus *status = (void *)pb_clone(&api_cache_node_status(&w->api.cache, node)->base);
   status->storage->copies[0]->volume = xstrdup("shop/data");
 
@@ -58,6 +61,13 @@ static uint32_t return_with_copy(struct world *w, const char *node, int64_t ms) 
   volume_edit_end(&edit);
   commit(w, txn);
   return data(w)->last_copy;
+}
+
+/* The node returns with a copy that the record lacks, and that was activated at `ms`. */
+static uint32_t return_with_copy(struct world *w, const char *node, int64_t ms) {
+  put_node(w, node, true, "-9-9-shop.data");
+  report_activation(w, node, ms);
+  return adopt_copy_of(w, node);
 }
 
 static void test_a_copy_that_returns_after_the_hold_can_outdate_the_active_one(void **state) {
@@ -173,6 +183,68 @@ static void test_a_copy_that_was_activated_after_the_recovery_is_not_late(void *
   world_free(w);
 }
 
+static void test_only_the_users_choice_dismisses_a_copy_and_only_if_it_was_reachable_before(void **state) {
+  (void)state;
+  static const struct {
+    bool by_recovery;
+    int64_t returned_ms;
+    uint32_t late;
+  } cases[] = {{false, T0 + 11 * DAY - 1, 0}, {false, T0 + 11 * DAY + 1, 1}, {true, T0 + 11 * DAY - 1, 1}};
+
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct world *w = held(false);
+    date_after_release(w, 1);
+    put_node(w, "n2", true, "shop.data");
+
+    Model__NodeStatus status = *api_cache_node_status(&w->api.cache, "n2");
+    PB_SET(&status, since_ms, cases[i].returned_ms);
+    put(w, KEY_NODE_STATUS "n2", &status.base);
+
+    run_operation(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0, cases[i].by_recovery);
+    assert_int_equal(late_number(w), cases[i].late);
+    world_free(w);
+  }
+}
+
+static void test_deleting_the_late_copy_dismisses_its_standby(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  put_standby(w, 0);
+  put_node(w, "n1", false, NULL);
+  put_node(w, "n3", true, NULL);
+  date_after_release(w, 1);
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n3", 0);
+
+  put_node(w, "n2", true, "shop.data");
+  put_node(w, "n1", true, "-1-2-shop.data");
+  report_sync(w, "n1", "n2", T0 + 6 * DAY, true);
+  assert_int_equal(late_number(w), 1);
+  assert_int_equal(volume_last_noted_copy(&w->api.cache, data(w), "n1")->number, 2);
+
+  struct err err;
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  assert_int_equal(volume_remove(&edit, data(w), 1, &err), 0);
+  volume_edit_end(&edit);
+  commit(w, txn);
+  assert_int_equal(late_number(w), 0);
+  world_free(w);
+}
+
+static void test_a_volume_that_the_state_lacked_can_have_a_late_copy(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  api_cache_del(&w->api.cache, KEY_VOLUMES "shop/data");
+  put_found_backup(w, 5, "n2");
+  expect_plan_and_release(w, "shop/data restore 5; ");
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0);
+
+  put_node(w, "n2", true, "shop.data");
+  uint32_t found = adopt_copy_of(w, "n2");
+  assert_int_equal(late_number(w), found);
+  world_free(w);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_copy_that_returns_after_the_hold_can_outdate_the_active_one),
@@ -182,6 +254,9 @@ int main(void) {
       cmocka_unit_test(test_the_standby_of_a_kept_volume_is_not_late_after_a_move_or_restore),
       cmocka_unit_test(test_a_move_does_not_hide_a_late_copy),
       cmocka_unit_test(test_a_copy_that_was_activated_after_the_recovery_is_not_late),
+      cmocka_unit_test(test_only_the_users_choice_dismisses_a_copy_and_only_if_it_was_reachable_before),
+      cmocka_unit_test(test_deleting_the_late_copy_dismisses_its_standby),
+      cmocka_unit_test(test_a_volume_that_the_state_lacked_can_have_a_late_copy),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -26,7 +26,7 @@ static void test_a_standby_copy_is_recent_unless_its_syncs_were_failing(void **s
     put_standby(w, failures);
 
     expect_plan_and_release(w, "shop/data restore 2; ");
-    int64_t expected_ms = failures ? T0 - HOUR : writer_now_ms(&w->api.writer);
+    int64_t expected_ms = failures ? T0 - HOUR : T0 + 10 * DAY;
     assert_in_range(volume_copy(data(w), 2)->since_ms, expected_ms - 1000, expected_ms);
     assert_int_equal(volume_copy(data(w), 2)->doubt, MODEL__COPY_DOUBT__DOUBT_INCOMPLETE);
     world_free(w);
