@@ -2037,6 +2037,7 @@ schemas:
     properties:
       volume: {type: string}
       operation: {type: string}
+      linked_volumes: {type: array, items: {type: string}, description: "The other volumes that a revert switches."}
 
   RemovedNode:
     type: object

@@ -12,6 +12,7 @@
 #include "orca-apiserver/rest/routes.h"
 #include "orca-apiserver/state/backups/member_restore.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
+#include "orca-apiserver/state/volumes/volume_operation.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
 
 #define BACKUP_WAIT (30 * NS_PER_SEC) /* for a backup to let go of the volume; less than clients wait */
@@ -80,6 +81,20 @@ static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {
   return rc;
 }
 
+static void linked_volumes_json(const struct api_cache *cache, const struct change *c, const char *requested, struct api_json *json) {
+  struct volume_group group;
+  bool is_running = volume_group_find(cache, c->of.project, c->operation, &group);
+
+  api_json_array(json, "linked_volumes");
+  for (size_t i = 0; is_running && i < group.count; i++) {
+    char id[VOLUME_ID_MAX];
+    volume_record_id(id, group.records[i]);
+    if (strcmp(id, requested) != 0)
+      api_json_str(json, NULL, id);
+  }
+  api_json_array_end(json);
+}
+
 static void answer(struct api_write *w) {
   const struct change *c = w->ctx;
   char id[VOLUME_ID_MAX];
@@ -95,6 +110,8 @@ static void answer(struct api_write *w) {
   api_json_str(&json, c->verb == REMOVE ? "removed" : "volume", id);
   if (goes_on)
     api_json_str(&json, "operation", c->operation);
+  if (c->verb == REVERT)
+    linked_volumes_json(&w->api->cache, c, id, &json);
   api_reply_end(w->request);
 }
 

@@ -194,7 +194,8 @@ static void note_kept(const struct api_cache *cache, Model__Backup *b) {
       char id[VOLUME_ID_MAX];
       volume_record_id(id, volume);
       bool was_lost = volume->last_operation && volume->last_operation->state_before == MODEL__VOLUME_STATE__VOLUME_LOST;
-      if (was_lost || strcmp(PB_STR(volume->copies[i]->replaced_by), use->operation) != 0 || names_contain(use->kept, use->n_kept, id))
+      bool had_no_data = was_lost || copy_is_placeholder(volume->copies[i]);
+      if (had_no_data || strcmp(PB_STR(volume->copies[i]->replaced_by), use->operation) != 0 || names_contain(use->kept, use->n_kept, id))
         continue;
       use->kept = xreallocarray(use->kept, use->n_kept + 1, sizeof *use->kept);
       use->kept[use->n_kept++] = xstrdup(id);

@@ -186,11 +186,14 @@ static bool is_filled_by_hook(const struct api_cache *cache, const struct volume
   return choices == 1 || !best_option(cache, links->volumes[at].record);
 }
 
+static bool gets_dump(const struct volume_restore *request, const char *name) {
+  return is_emptied(request, name) || strcmp(PB_STR(request->skipped), name) == 0;
+}
+
 /* Returns whether the linked volume needs a separate restore after this request. */
 static bool stays_unrestored(const struct api_cache *cache, const struct volume_restore *request, const struct volume_links *links, size_t at) {
   const struct linked_volume *v = &links->volumes[at];
-  bool gets_dump = is_emptied(request, v->name) || strcmp(PB_STR(request->skipped), v->name) == 0;
-  if (!volume_exists(v->record) || is_named(request, v->name) || gets_dump)
+  if (!volume_exists(v->record) || is_named(request, v->name) || gets_dump(request, v->name))
     return false;
   if (volume_awaits_choice(v->record))
     return !is_filled_by_hook(cache, request, links, at);
@@ -240,7 +243,7 @@ static int join_restore(struct volume_edit *edit, const struct volume_restore *r
                    "volume %s/%s uses a driver and does not exist yet: run `orcactl volume reset %s/%s` or deploy the service first", links->project,
                    v->name, links->project, v->name);
   else
-    join_empty(edit, open_or_create(edit, links, at), shared, unrestored ? VOLUME_ORIGIN_PLACEHOLDER : VOLUME_ORIGIN_EMPTY);
+    join_empty(edit, open_or_create(edit, links, at), shared, unrestored || gets_dump(request, v->name) ? origin : VOLUME_ORIGIN_EMPTY);
   return 0;
 }
 
@@ -429,14 +432,16 @@ int volume_begin_member_reset(struct volume_edit *edit, const Model__ServiceSpec
   return 0;
 }
 
-/* replaced_by NULL: whatever replaced it. */
+/* Ignores placeholders, on which no service starts. replaced_by NULL: whatever replaced it. */
 static const Model__VolumeCopy *newest_old_copy(const Model__VolumeRecord *record, const char *replaced_by) {
   const Model__VolumeCopy *newest = NULL;
   for (size_t i = 0; record && i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];
-    bool is_useless = volume_awaits_choice(record) && copy_is_placeholder(copy);
-    if (copy->role == MODEL__COPY_ROLE__COPY_OLD && !is_useless && (!replaced_by || strcmp(PB_STR(copy->replaced_by), replaced_by) == 0) &&
-        (!newest || volume_old_copy_rank(copy) >= volume_old_copy_rank(newest)))
+    if (copy->role != MODEL__COPY_ROLE__COPY_OLD || copy_is_placeholder(copy))
+      continue;
+
+    bool matches = !replaced_by || strcmp(PB_STR(copy->replaced_by), replaced_by) == 0;
+    if (matches && (!newest || volume_old_copy_rank(copy) >= volume_old_copy_rank(newest)))
       newest = copy;
   }
   return newest;

@@ -189,22 +189,33 @@ json_t *volume_await_operation(struct ctl *ctl, const char *path, const char *id
   return NULL;
 }
 
+static void add_names(struct buf *to, const char *before, const json_t *names, const char *after) {
+  if (!json_array_size(names))
+    return;
+  buf_add_str(to, before);
+  view_join(names, to);
+  buf_add_str(to, after);
+}
+
 /* Takes the body. */
 static int switch_copy(struct ctl *ctl, const char *verb, json_t *body, const char *result) {
   char path[PATH_SIZE], change[PATH_SIZE];
   struct err err;
-  json_t *begun = NULL, *volume = NULL;
+  AUTO_JSON json_t *begun = NULL;
+  json_t *volume = NULL;
   bool named = volume_path(ctl, "", path) && volume_path(ctl, verb, change);
   if (named && api_call(ctl, "POST", change, body, &begun, &err) == 0)
     volume = volume_await_operation(ctl, path, json_text(begun, "operation"), &err);
   json_decref(body);
-  json_decref(begun);
   if (!volume)
     return named ? ctl_fail(ctl, &err) : CTL_USAGE;
+
+  AUTO_BUF struct buf linked = BUF_INIT(16384);
+  add_names(&linked, ", together with ", json_object_get(begun, "linked_volumes"), "");
   if (ctl->output == CTL_JSON)
     ctl_print_json(ctl, volume);
   else
-    view_say(stdout, "%s %s on %s", ctl->argv[0], result, *json_text(volume, "node") ? json_text(volume, "node") : "every node");
+    view_say(stdout, "%s %s on %s%s", ctl->argv[0], result, *json_text(volume, "node") ? json_text(volume, "node") : "every node", buf_str(&linked));
   json_decref(volume);
   return CTL_OK;
 }
@@ -225,14 +236,6 @@ int cmd_volume_revert(struct ctl *ctl) {
   if (ctl->argc > 1 && !copy)
     return ctl_usage(ctl, "%s: expected a copy number from `orcactl volume inspect`", ctl->argv[1]);
   return switch_copy(ctl, "/revert", copy ? json_pack("{s:I}", "copy", copy) : json_object(), "was reverted to its old copy");
-}
-
-static void add_names(struct buf *to, const char *before, const json_t *names, const char *after) {
-  if (!json_array_size(names))
-    return;
-  buf_add_str(to, before);
-  view_join(names, to);
-  buf_add_str(to, after);
 }
 
 /* Also with --yes it says what is given up. */

@@ -528,6 +528,13 @@ def test_the_restore_of_one_volume_does_not_start_a_service_without_its_undecide
         runs_on(c, "n3")
         assert read(c) == ("earlier" if hook else "newer")
         assert shell(c, "cat /built/file" if hook else "cat /files/file") == "kept"
+
+        if hook:  # the restore has replaced the placeholder of `built`, which a revert must not activate
+            reverted = c.ctl("volume", "revert", "shop/data", "--yes").stdout
+            assert reverted.rstrip().endswith("together with shop/files"), reverted
+            runs_on(c, "n3")
+            assert read(c) == "newer" and shell(c, "cat /built/file") == "kept"
+
         c.ctl("operations", "retry", recovery(c)["operation"], timeout=120)
 
 
