@@ -22,7 +22,7 @@ struct volume_outcome volume_hold_outcome(const struct api_cache *cache, const M
 /* Ends the hold. Operations of the restored state are dropped, and each volume gets its outcome. */
 void volumes_release_cluster(struct volume_edit *edit);
 
-/* Creates the lost record of a volume that the restored state lacks. backup: that restores it; may be NULL. */
+/* Creates the lost record of a volume that the restored state lacks. backup: the backup to restore it from, or NULL. */
 void volume_create_lost(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__Backup *backup);
 
 #endif

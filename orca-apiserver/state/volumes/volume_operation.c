@@ -167,7 +167,8 @@ static void record_replacement(const struct api_cache *cache, Model__VolumeRecor
     return;
   }
 
-  if (!op->by_recovery && !copy_is_placeholder(volume_copy(record, op->copy)))
+  bool has_chosen_data = op->fill != MODEL__VOLUME_FILL__FILL_CLONE && !copy_is_placeholder(volume_copy(record, op->copy));
+  if (has_chosen_data && !op->by_recovery)
     volume_dismiss_late_copies(cache, record, op->requested_ms);
 
   PB_SET(record, reset_ms, is_reset(record) ? now_ms : 0);
@@ -232,6 +233,10 @@ static void update_placeholder(Model__VolumeRecord *record, uint32_t next) {
   const Model__VolumeCopy *content = volume_copy(record, op->copy);
   Model__VolumeCopy *active = PB_BORROW(volume_copy(record, next));
   assert(content && active);
+
+  Model__VolumeCopy *saved = PB_BORROW(volume_copy(record, op->saved));
+  if (saved && active == volume_current(record))
+    api_set_text(&saved->origin, VOLUME_ORIGIN_PLACEHOLDER);
 
   if (op->into)
     api_set_text(&active->origin, content->origin);

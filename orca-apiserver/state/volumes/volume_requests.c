@@ -491,7 +491,7 @@ int volume_begin_revert(struct volume_edit *edit, const Model__VolumeRecord *rec
     return -1;
   if (!copies[0] || copies[0]->role != MODEL__COPY_ROLE__COPY_OLD)
     return err_set(err, ERR_NOT_FOUND, "volume %s/%s has no %s: `orcactl volume inspect` lists its copies", record->project, record->name,
-                   number ? "old copy with that number" : "old copy");
+                   number ? "old copy with that number" : "old copy with data");
 
   bool is_late = copies[0] == volume_late_copy(edit->cache, record);
   for (size_t i = 0; i < links.count; i++) {
