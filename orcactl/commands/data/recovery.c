@@ -191,6 +191,17 @@ static void print_problems(const json_t *problems) {
   }
 }
 
+static void print_skipped_loads(const json_t *volumes) {
+  bool has_choice = false, has_load = false;
+  json_each(one, volumes) {
+    has_choice |= json_flag(one, "undecided");
+    has_load |= strcmp(json_text(one, "action"), "anew") == 0;
+  }
+
+  if (has_choice && has_load)
+    view_say(stdout, "A service's dump is not loaded if one of its volumes needs your choice. Its recreated volumes then stay empty.");
+}
+
 /* Not cut to the terminal's width: nothing of it may be missed. */
 static void print_plan(struct ctl *ctl, const json_t *plan, const char *local_node) {
   static const struct table_form form = {volume_row, .heads = {"VOLUME", "PLAN"}};
@@ -221,6 +232,7 @@ static void print_plan(struct ctl *ctl, const json_t *plan, const char *local_no
   struct table table = table_of(&form, json_object_get(plan, "volumes"), false);
   table_print(&table, 0, ctl->color, &text);
   fputs(table.count ? buf_str(&text) : "There are no volumes.\n", stdout);
+  print_skipped_loads(json_object_get(plan, "volumes"));
   fflush(stdout);
   table_free(&table);
   buf_free(&text);

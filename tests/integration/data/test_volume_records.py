@@ -516,6 +516,7 @@ def test_the_restore_of_one_volume_does_not_start_a_service_without_its_undecide
         wait_for(lambda: not recovery(c)["waits_for"] and recovery(c)["silent_nodes"] == ["n2"], 150, every=0.5, message="the plan is final")
         done = c.ctl("backup", "restore", "--all", "--yes", check=False, timeout=180)
         assert done.returncode == 1 and "needs your choice" in done.stdout + done.stderr, done.stdout + done.stderr
+        assert ("dump is not loaded" in done.stdout) == hook, done.stdout
         assert not c.running("shop/db")
         assert not inspect(c)["standby"]["node"], "an empty placeholder is not replicated"
 
