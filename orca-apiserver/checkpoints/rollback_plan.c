@@ -293,12 +293,10 @@ static int check_can_stop(const struct rollback_plan *plan, struct err *err) {
   if (!instance)
     return 0;
 
+  if (instance_check_reachable(all->cache, instance, err) < 0)
+    return -1;
+
   service_id(id, all->project, instance->service);
-  if (node_is_gone(all->cache, instance->node))
-    return err_set(err, ERR_CONFLICT,
-                   "%s may still run on the unreachable node %s: bring the node back, or remove it with `orcactl node rm %s` (for a master, "
-                   "`orcactl master rm`)",
-                   id, instance->node, instance->node);
   if (plan->has_started) /* a running rollback outlasts a restart of the agent */
     return 0;
   return err_set(err, ERR_CONFLICT, "%s cannot be stopped, because the agent or Docker is down on node %s: see `orcactl doctor`", id, instance->node);

@@ -7,6 +7,7 @@
 #include "common/cleanup.h"
 #include "common/json.h"
 #include "common/spec/postgres_version.h"
+#include "orca-apiserver/state/volumes/volume_lookup.h"
 
 #define ATTEMPTS_MAX 5u
 #define PROGRESS_MS 2000 /* between two writes of the progress */
@@ -82,8 +83,25 @@ static json_t *describe(const struct operation_round *round, const char *id, con
   return NULL;
 }
 
+/* The source is stopped later, and the database would stay down until a replaced instance on a lost node has ended. */
+static int check_can_stop(const struct api_cache *cache, const char *id, struct err *err) {
+  AUTO_FREE char *project = database_project(id);
+  struct api_records instances = api_records_of(cache, API_INSTANCES, project, id + strlen(project) + 1);
+
+  for (const Model__Instance *instance; (instance = api_next(&instances));)
+    if (instance->desired != MODEL__DESIRED__DESIRED_RUN && instance_check_reachable(cache, instance, err) < 0)
+      return -1;
+  return 0;
+}
+
 json_t *copy_describe_source(const struct operation_round *round) {
   const char *id = round->operation->database->source;
+  struct err err;
+  if (check_can_stop(round->cache, id, &err) < 0) {
+    operation_fail(round->operation, "%s", err.msg);
+    return NULL;
+  }
+
   const struct instance_command command = {.instance = copy_await_primary(round, id), .action = ENGINE_DESCRIBE};
   AUTO_JSON json_t *server = describe(round, id, &command);
   if (!json_flag(server, "timescaledb"))

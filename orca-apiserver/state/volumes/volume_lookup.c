@@ -196,6 +196,16 @@ bool node_is_gone(const struct api_cache *cache, const char *node) {
   return !api_cache_node(cache, PB_STR(node), NULL) || !status || (status->state != MODEL__NODE_STATE__NODE_READY && !status->machine_answers);
 }
 
+int instance_check_reachable(const struct api_cache *cache, const Model__Instance *instance, struct err *err) {
+  if (!*PB_STR(instance->node) || !node_is_gone(cache, instance->node))
+    return 0;
+
+  return err_set(err, ERR_CONFLICT,
+                 "%s/%s may still run on the unreachable node %s: bring the node back, or remove it with `orcactl node rm %s` (for a master, "
+                 "`orcactl master rm`)",
+                 instance->project, instance->service, instance->node, instance->node);
+}
+
 bool volume_is_reachable(const struct api_cache *cache, const Model__VolumeRecord *record) {
   if (!volume_current(record))
     return false;

@@ -58,6 +58,8 @@ bool nodes_may_share_docker(const struct api_cache *cache, const char *a, const 
 bool node_can_work(const struct api_cache *cache, const char *node);
 /* Whether no daemon of the node answers, none ever has, or it was removed. */
 bool node_is_gone(const struct api_cache *cache, const char *node);
+/* Fails if the instance is on a node that is gone, so that nothing can confirm its stop. */
+int instance_check_reachable(const struct api_cache *cache, const Model__Instance *instance, struct err *err);
 /* Whether the volume's data can be used now: a copy counts, and is on a node that is not gone. */
 bool volume_is_reachable(const struct api_cache *cache, const Model__VolumeRecord *record);
 /* Whether it was a node's own, for replicas = "per-node", and that node was removed. */

@@ -304,17 +304,23 @@ void volume_operation_advance(struct volume_edit *edit, const struct volume_grou
 struct progress {
   const struct api_cache *cache;
   int64_t now_ms;
-  const Model__VolumeOperation *operation; /* of the volume that is being checked */
+  const Model__VolumeRecord *record;       /* that is being checked */
   int64_t since_ms;                        /* start of the phase, for its time limits */
   char waits_for[VOLUME_TEXT], error[512]; /* "": nothing */
 };
 
 /* Nobody waits for a node that is gone to let go of a copy that is replaced elsewhere: whatever still runs there changes only that copy. */
 static bool is_left_behind(const struct progress *p, const char *node) {
-  if (p->operation->undo) /* a committed rollback completes on the remaining nodes; a removed node's volumes are lost in any case */
+  const Model__VolumeOperation *op = p->record->operation;
+  if (op->undo) /* a committed rollback completes on the remaining nodes; a removed node's volumes are lost in any case */
     return !api_cache_node(p->cache, node, NULL);
 
-  return p->operation->work != MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && strcmp(node, PB_STR(p->operation->node)) != 0 && node_is_gone(p->cache, node);
+  /* A move loses whatever is still written to its source. Other nodes have only old copies, unless a driver shares the storage. */
+  bool may_write_source = p->record->storage != MODEL__VOLUME_STORAGE__STORAGE_DOCKER || strcmp(node, volume_home(p->record)) == 0;
+  if (op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE && may_write_source)
+    return false;
+
+  return strcmp(node, PB_STR(op->node)) != 0 && node_is_gone(p->cache, node);
 }
 
 static void check_task(void *arg, const char *node, const Node__VolumeTask *task) {
@@ -350,15 +356,15 @@ static bool is_reported(const struct api_cache *cache, const Model__VolumeRecord
 }
 
 static void check_source(struct progress *p, const Model__VolumeRecord *record) {
-  const Model__VolumeCopy *source = volume_copy(record, p->operation->source);
-  if (p->operation->source && !p->operation->undo && (!source || source->role != MODEL__COPY_ROLE__COPY_SNAPSHOT))
+  const Model__VolumeCopy *source = volume_copy(record, record->operation->source);
+  if (record->operation->source && !record->operation->undo && (!source || source->role != MODEL__COPY_ROLE__COPY_SNAPSHOT))
     snprintf(p->error, sizeof p->error, "the snapshot of %.64s was deleted", record->name);
 }
 
 static void check_progress(struct progress *p, const struct volume_group *group) {
   const Model__VolumeOperation *op = group->operation;
   for (size_t i = 0; i < group->count; i++) {
-    p->operation = group->records[i]->operation;
+    p->record = group->records[i];
     check_source(p, group->records[i]);
     volume_each_task(p->cache, group->records[i], check_task, p);
     if (op->phase == PHASE(STOP) || op->phase == PHASE(UNLOAD))

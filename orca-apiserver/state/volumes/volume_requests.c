@@ -57,11 +57,15 @@ static int check_unused(const struct api_cache *cache, const Model__VolumeRecord
       continue;
     if (is_active_job(cache, instance))
       return err_set(err, ERR_CONFLICT, "job %s/%s is using volume %s: wait for it to finish", instance->project, instance->service, record->name);
-    if (!instance->job && !jobs_only && instance->desired != MODEL__DESIRED__DESIRED_RUN)
-      return err_set(err, ERR_CONFLICT, "%s/%s uses the volume %s, and is still stopping: retry in a moment", instance->project, instance->service,
-                     record->name);
-    if (!instance->job && !jobs_only)
+    if (instance->job || jobs_only)
+      continue;
+
+    if (instance->desired == MODEL__DESIRED__DESIRED_RUN)
       return err_set(err, ERR_CONFLICT, "%s/%s uses the volume %s: stop it first", instance->project, instance->service, record->name);
+    if (instance_check_reachable(cache, instance, err) < 0)
+      return -1;
+    return err_set(err, ERR_CONFLICT, "%s/%s uses the volume %s, and is still stopping: retry in a moment", instance->project, instance->service,
+                   record->name);
   }
   return 0;
 }

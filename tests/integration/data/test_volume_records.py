@@ -252,6 +252,27 @@ def test_the_procedure_for_a_lost_node():
         assert read(c) == "saved" and "Healthy" in c.ctl("status").stdout
 
 
+@pytest.mark.long
+def test_a_move_does_not_wait_for_the_lost_node_of_a_replaced_copy():
+    with Cluster() as c:
+        n2 = c.join("n2")
+        (c.infra / "cluster.toml").write_text(backups.settings(backups.local(c.dir / "disk")))
+        deploy_on(c, "n2", service())
+        write(c, "saved")
+        c.ctl("backup", "create", "shop/db")
+
+        n2.cut_power()
+        wait_for(lambda: n2.state() == "unreachable", 60, message="n2 is gone")
+        c.ctl("backup", "restore", "shop/db", "--yes")
+        runs_on(c, "n1")
+        write(c, "newer")
+
+        c.join("n3")
+        c.ctl("volume", "move", "shop/data", "n3", "--yes", timeout=150)
+        runs_on(c, "n3")
+        assert read(c) == "newer"
+
+
 def store_snapshot(c, verb):
     subprocess.run([BIN / "orca-storectl", "-c", c.run / "node.toml", "snapshot", verb, c.dir / "state"], check=True, timeout=60)
 
