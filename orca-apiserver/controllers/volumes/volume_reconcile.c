@@ -9,6 +9,7 @@
 #include "orca-apiserver/controllers/volumes/image_volume_adoption.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
+#include "orca-apiserver/state/volumes/volume_late_copy.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/wanted_replicas.h"
@@ -328,6 +329,7 @@ static void check_record(struct round *r, const Model__VolumeRecord *cached, con
     check_filling(r, cached, u);
   else
     check_current(r, cached);
+  volume_rank_late_option(r->edit, cached);
   follow_specs(r, cached, u);
   if (cached->unwritten && u->mounted) {
     Model__VolumeRecord *record = volume_edit_record(r->edit, cached);

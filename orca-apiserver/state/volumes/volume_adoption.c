@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/volumes/snapshot_parts.h"
@@ -234,9 +235,22 @@ bool volume_copy_has_snapshot_name(const char *copy) {
   return strncmp(copy, SNAPSHOT_COPY_PREFIX, strlen(SNAPSHOT_COPY_PREFIX)) == 0;
 }
 
-static void date_by_sync(Model__VolumeCopy *copy, const Model__FoundCopy *found) {
-  if (found->note && !found->note->activated && !found->in_use)
-    volume_date_by_sync(copy, found->note);
+static void date_by_note(const Model__VolumeRecord *record, Model__VolumeCopy *copy, const Model__FoundCopy *found) {
+  const Model__CopyNote *note = found->note;
+  if (note && !note->activated && !found->in_use)
+    volume_date_by_sync(copy, note);
+
+  if (!note || !note->activated)
+    return;
+
+  /* The copy was replaced before the active copy was activated, and before a recovery last saw the volume on another node. */
+  const Model__VolumeCopy *current = volume_current(record);
+  if (current && note->ms < current->since_ms)
+    copy->since_ms = MIN(copy->since_ms, current->since_ms - 1);
+
+  const Model__VolumeRecovery *recovery = record->recovery;
+  if (recovery && note->ms < recovery->used_ms && strcmp(PB_STR(recovery->node), copy->node) != 0)
+    copy->since_ms = MIN(copy->since_ms, recovery->used_ms - 1);
 }
 
 /* A copy that a master has is as trustworthy as the state: it is how a new cluster takes over the volumes of an earlier one. */
@@ -258,7 +272,7 @@ static void adopt(struct volume_edit *edit, Model__VolumeRecord *record, const c
   bool shared = first && record->storage == MODEL__VOLUME_STORAGE__STORAGE_SHARED;
   Model__VolumeCopy *copy = add_found_copy(edit, record, shared ? "" : node, found->name, trusted || shared);
   if (!trusted && !shared && !cluster_is_held(edit->cache)) /* the end of a hold dates all copies */
-    date_by_sync(copy, found);
+    date_by_note(record, copy, found);
   if (record->recovery && (!found->note || found->note->ms < record->recovery->ms))
     PB_SET(copy, unseen, true);
   if (trusted || shared)

@@ -1,6 +1,7 @@
 #include "orca-apiserver/state/volumes/volume_late_copy.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
@@ -41,7 +42,8 @@ static bool supersedes(struct dated_copy dated, const char *node, int64_t ms) {
 /* Returns whether the copy has writes that the lost node accepted after the data that replaced its copy. */
 static bool has_lost_writes(const Model__VolumeRecord *record, struct dated_copy dated) {
   const Model__VolumeRecovery *recovery = record->recovery;
-  if (!recovery->lost || record->replaced_ms < recovery->ms)
+  bool is_kept = volume_current(record) && record->replaced_ms < recovery->ms;
+  if (!recovery->lost || is_kept)
     return false;
 
   if (dated.source)
@@ -52,7 +54,7 @@ static bool has_lost_writes(const Model__VolumeRecord *record, struct dated_copy
 static bool is_late(const Model__VolumeRecord *record, struct dated_copy dated) {
   /* A state can also be restored without a hold, which records no recovery. */
   const Model__VolumeCopy *current = volume_current(record);
-  if (supersedes(dated, PB_STR(current->node), current->since_ms))
+  if (current && supersedes(dated, PB_STR(current->node), current->since_ms))
     return true;
 
   const Model__VolumeRecovery *recovery = record->recovery;
@@ -81,19 +83,47 @@ static const Model__VolumeCopy *newest_of(const struct newest_copies *newest) {
   return was_replaced ? synced.copy : activated.copy;
 }
 
-const Model__VolumeCopy *volume_late_copy(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  if (!volume_current(record) || record->state != MODEL__VOLUME_STATE__VOLUME_READY)
-    return NULL;
-  if (!volume_can_be_superseded(record) || volume_awaits_choice(record))
-    return NULL;
-
+static const Model__VolumeCopy *newest_late_copy(const struct api_cache *cache, const Model__VolumeRecord *record) {
   struct newest_copies newest = {0};
-  for (size_t i = 0; i < record->n_copies; i++) {
+
+  for (size_t i = 0; volume_can_be_superseded(record) && i < record->n_copies; i++) {
     struct dated_copy dated = date_old_copy(cache, record, record->copies[i]);
     if (dated.copy && is_late(record, dated))
       consider(&newest, dated);
   }
   return newest_of(&newest);
+}
+
+const Model__VolumeCopy *volume_late_copy(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  if (!volume_current(record) || record->state != MODEL__VOLUME_STATE__VOLUME_READY || volume_awaits_choice(record))
+    return NULL;
+  return newest_late_copy(cache, record);
+}
+
+/* Returns a date that ranks the copy above the volume's other options, or its own date if it ranks first already. */
+static int64_t first_rank_ms(const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  int64_t ms = MAX(copy->since_ms, record->recovery->used_ms + 1);
+
+  for (size_t i = 0; i < record->n_copies; i++)
+    if (record->copies[i] != copy && record->copies[i]->role == MODEL__COPY_ROLE__COPY_OLD)
+      ms = MAX(ms, volume_old_copy_rank(record->copies[i]) + 1);
+  return ms;
+}
+
+void volume_rank_late_option(struct volume_edit *edit, const Model__VolumeRecord *cached) {
+  const Model__VolumeCopy *late = volume_awaits_choice(cached) && cached->recovery ? newest_late_copy(edit->cache, cached) : NULL;
+  if (!late)
+    return;
+
+  /* An activated copy may have received writes until the recovery. */
+  struct dated_copy dated = date_old_copy(edit->cache, cached, late);
+  int64_t since_ms = MAX(first_rank_ms(cached, late), dated.source ? dated.ms : cached->recovery->ms);
+  if (late->since_ms == since_ms && late->doubt == MODEL__COPY_DOUBT__DOUBT_UNDATED)
+    return;
+
+  Model__VolumeCopy *copy = PB_BORROW(volume_copy(volume_edit_record(edit, cached), late->number));
+  PB_SET(copy, since_ms, since_ms);
+  PB_SET(copy, doubt, MODEL__COPY_DOUBT__DOUBT_UNDATED);
 }
 
 const Model__VolumeCopy *volume_last_noted_copy(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node) {

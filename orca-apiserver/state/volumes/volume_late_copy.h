@@ -2,10 +2,13 @@
 #ifndef ORCA_APISERVER_VOLUME_LATE_COPY_H
 #define ORCA_APISERVER_VOLUME_LATE_COPY_H
 
-#include "orca-apiserver/state/volumes/volume_lookup.h"
+#include "orca-apiserver/state/volumes/volume_edit.h"
 
 /* Returns the newest old copy that has newer data than the active one and was unreachable during a recovery, or NULL. Accepts NULL. */
 const Model__VolumeCopy *volume_late_copy(const struct api_cache *cache, const Model__VolumeRecord *record);
+
+/* Makes the newest late copy the first option of a volume that awaits a choice. The recovery could only estimate its date. */
+void volume_rank_late_option(struct volume_edit *edit, const Model__VolumeRecord *cached);
 
 /* Returns the node's old copy with the newest data according to its notes, or NULL if they date none. */
 const Model__VolumeCopy *volume_last_noted_copy(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node);

@@ -1,6 +1,7 @@
 /* Copies on nodes that return after a recovery. */
 #include "tests/unit/apiserver/volumes/recovery_world.h"
 
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/volumes/volume_late_copy.h"
 #include "orca-apiserver/state/volumes/volume_operation.h"
@@ -245,6 +246,61 @@ static void test_a_volume_that_the_state_lacked_can_have_a_late_copy(void **stat
   world_free(w);
 }
 
+/* Returns whether the record has changed. */
+static bool rank_late_option(struct world *w) {
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  volume_rank_late_option(&edit, data(w));
+
+  bool changed = volume_edit_end(&edit);
+  if (changed)
+    commit(w, txn);
+  else
+    storec_txn_free(txn);
+  return changed;
+}
+
+static void test_a_copy_that_returns_before_the_choice_ranks_first_if_it_was_activated_last(void **state) {
+  (void)state;
+  for (int later = 0; later < 2; later++) {
+    struct world *w = held(true);
+    put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, T0 - DAY, 0);
+    put_untracked_copy(w, "n3", "-2-3-shop.data");
+    report_activation(w, "n2", T0 + 5 * DAY);
+    put_node(w, "n1", false, NULL);
+    date_after_release(w, 1);
+    assert_true(volume_awaits_choice(data(w)));
+
+    put_node(w, "n1", true, "-1-2-shop.data");
+    report_activation(w, "n1", T0 + (later ? 6 : 4) * DAY);
+    assert_int_equal(rank_late_option(w), later);
+    assert_false(rank_late_option(w));
+
+    int64_t rank = volume_old_copy_rank(volume_copy(data(w), 2));
+    assert_int_equal(rank > volume_old_copy_rank(volume_copy(data(w), 1)) && rank > volume_old_copy_rank(volume_copy(data(w), 3)), later);
+    world_free(w);
+  }
+}
+
+static void test_a_rediscovered_copy_is_dated_before_the_copy_that_replaced_it(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  restore_on_n1(w);
+
+  uint32_t found = return_with_copy(w, "n3", T0 + 4 * DAY);
+  assert_true(volume_copy(data(w), found)->since_ms < T0 + 11 * DAY);
+  world_free(w);
+
+  w = held(true);
+  put_found_backup(w, 5, "n1");
+  date_after_release(w, 1);
+  assert_true(volume_awaits_choice(data(w)));
+
+  found = return_with_copy(w, "n3", T0 + 4 * DAY);
+  assert_true(volume_copy(data(w), found)->since_ms < T0 + 5 * DAY);
+  world_free(w);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_copy_that_returns_after_the_hold_can_outdate_the_active_one),
@@ -257,6 +313,8 @@ int main(void) {
       cmocka_unit_test(test_only_the_users_choice_dismisses_a_copy_and_only_if_it_was_reachable_before),
       cmocka_unit_test(test_deleting_the_late_copy_dismisses_its_standby),
       cmocka_unit_test(test_a_volume_that_the_state_lacked_can_have_a_late_copy),
+      cmocka_unit_test(test_a_copy_that_returns_before_the_choice_ranks_first_if_it_was_activated_last),
+      cmocka_unit_test(test_a_rediscovered_copy_is_dated_before_the_copy_that_replaced_it),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
