@@ -249,7 +249,7 @@ static void date_by_note(const Model__VolumeRecord *record, Model__VolumeCopy *c
     copy->since_ms = MIN(copy->since_ms, current->since_ms - 1);
 
   const Model__VolumeRecovery *recovery = record->recovery;
-  if (recovery && note->ms < recovery->used_ms && strcmp(PB_STR(recovery->node), copy->node) != 0)
+  if (recovery && note->ms < recovery->used_ms && !copy_was_on_node(copy, found, PB_STR(recovery->node)))
     copy->since_ms = MIN(copy->since_ms, recovery->used_ms - 1);
 }
 

@@ -9,6 +9,7 @@
 /* A copy with its last activation or complete sync. */
 struct dated_copy {
   const Model__VolumeCopy *copy; /* NULL: there is no such evidence */
+  const Model__FoundCopy *found;
   int64_t ms;
   const char *source; /* of a sync; NULL for an activation */
 };
@@ -24,13 +25,13 @@ static struct dated_copy date_old_copy(const struct api_cache *cache, const Mode
 
   const Model__CopyNote *note = found->note;
   if (note && note->activated)
-    return (struct dated_copy){copy, note->ms, NULL};
+    return (struct dated_copy){copy, found, note->ms, NULL};
   if (note && note->complete)
-    return (struct dated_copy){copy, note->ms, PB_STR(note->source)};
+    return (struct dated_copy){copy, found, note->ms, PB_STR(note->source)};
 
   /* A volume that never had a second copy has no note. */
   if (!note && record->recovery && strcmp(PB_STR(record->recovery->copy), copy->name) == 0)
-    return (struct dated_copy){copy, record->recovery->activated_ms, NULL};
+    return (struct dated_copy){copy, found, record->recovery->activated_ms, NULL};
   return (struct dated_copy){0};
 }
 
@@ -48,7 +49,7 @@ static bool has_lost_writes(const Model__VolumeRecord *record, struct dated_copy
 
   if (dated.source)
     return dated.ms > recovery->used_ms;
-  return strcmp(dated.copy->node, PB_STR(recovery->node)) == 0 && dated.ms >= recovery->activated_ms;
+  return copy_was_on_node(dated.copy, dated.found, PB_STR(recovery->node)) && dated.ms >= recovery->activated_ms;
 }
 
 static bool is_late(const Model__VolumeRecord *record, struct dated_copy dated) {
@@ -79,7 +80,7 @@ static const Model__VolumeCopy *newest_of(const struct newest_copies *newest) {
     return activated.copy ? activated.copy : synced.copy;
 
   /* The source of a sync has at least its data. */
-  bool was_replaced = synced.ms > activated.ms && strcmp(synced.source, activated.copy->node) != 0;
+  bool was_replaced = synced.ms > activated.ms && !copy_was_on_node(activated.copy, activated.found, synced.source);
   return was_replaced ? synced.copy : activated.copy;
 }
 

@@ -145,6 +145,10 @@ const Model__Instance *next_volume_instance(const struct api_cache *cache, const
 
 /* ---- nodes ---- */
 
+bool copy_was_on_node(const Model__VolumeCopy *copy, const Model__FoundCopy *found, const char *node) {
+  return strcmp(PB_STR(copy->node), node) == 0 || (found->made_by && strcmp(found->made_by, node) == 0);
+}
+
 const char *node_task_result(const struct api_cache *cache, const char *node, const char *task) {
   const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(node));
   for (size_t i = 0; status && status->storage && i < status->storage->n_results; i++)

@@ -301,6 +301,41 @@ static void test_a_rediscovered_copy_is_dated_before_the_copy_that_replaced_it(v
   world_free(w);
 }
 
+/* The disk of n2 joins as n3. Returns the number of its copy. */
+static uint32_t return_renamed(struct world *w, const char *copy, int64_t activated_ms) {
+  api_cache_del(&w->api.cache, KEY_NODES "n2");
+  put_node(w, "n3", true, copy);
+  if (activated_ms)
+    report_activation(w, "n3", activated_ms);
+
+  AUTO_PB Model__NodeStatus *status = (void *)pb_clone(&api_cache_node_status(&w->api.cache, "n3")->base);
+  status->storage->copies[0]->made_by = xstrdup("n2");
+  put(w, KEY_NODE_STATUS "n3", &status->base);
+  return adopt_copy_of(w, "n3");
+}
+
+static void test_the_lost_copy_outdates_its_backup_under_another_node_name(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  restore_on_n1(w);
+
+  uint32_t found = return_renamed(w, "shop.data", 0);
+  assert_true(found > 2);
+  assert_int_equal(late_number(w), found);
+  world_free(w);
+}
+
+static void test_the_last_active_copy_keeps_its_date_under_another_node_name(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  date_after_release(w, 1);
+
+  uint32_t found = return_renamed(w, "shop.data", T0 - HOUR);
+  assert_true(found > 1);
+  assert_true(volume_copy(data(w), found)->since_ms > data(w)->recovery->used_ms);
+  world_free(w);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_copy_that_returns_after_the_hold_can_outdate_the_active_one),
@@ -315,6 +350,8 @@ int main(void) {
       cmocka_unit_test(test_a_volume_that_the_state_lacked_can_have_a_late_copy),
       cmocka_unit_test(test_a_copy_that_returns_before_the_choice_ranks_first_if_it_was_activated_last),
       cmocka_unit_test(test_a_rediscovered_copy_is_dated_before_the_copy_that_replaced_it),
+      cmocka_unit_test(test_the_lost_copy_outdates_its_backup_under_another_node_name),
+      cmocka_unit_test(test_the_last_active_copy_keeps_its_date_under_another_node_name),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
