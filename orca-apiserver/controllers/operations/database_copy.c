@@ -83,25 +83,27 @@ static json_t *describe(const struct operation_round *round, const char *id, con
   return NULL;
 }
 
-/* The source is stopped later, and the database would stay down until a replaced instance on a lost node has ended. */
-static int check_can_stop(const struct api_cache *cache, const char *id, struct err *err) {
+/* Fails the operation if the source has a replaced instance on a lost node. A stopped source would stay down until that instance has ended. */
+static bool require_stoppable_source(const struct operation_round *round) {
+  const char *id = round->operation->database->source;
   AUTO_FREE char *project = database_project(id);
-  struct api_records instances = api_records_of(cache, API_INSTANCES, project, id + strlen(project) + 1);
+  struct api_records instances = api_records_of(round->cache, API_INSTANCES, project, id + strlen(project) + 1);
 
-  for (const Model__Instance *instance; (instance = api_next(&instances));)
-    if (instance->desired != MODEL__DESIRED__DESIRED_RUN && instance_check_reachable(cache, instance, err) < 0)
-      return -1;
-  return 0;
+  struct err err;
+  for (const Model__Instance *instance; (instance = api_next(&instances));) {
+    if (instance->desired != MODEL__DESIRED__DESIRED_RUN && instance_check_reachable(round->cache, instance, &err) < 0) {
+      operation_fail(round->operation, "%s", err.msg);
+      return false;
+    }
+  }
+  return true;
 }
 
 json_t *copy_describe_source(const struct operation_round *round) {
-  const char *id = round->operation->database->source;
-  struct err err;
-  if (check_can_stop(round->cache, id, &err) < 0) {
-    operation_fail(round->operation, "%s", err.msg);
+  if (!require_stoppable_source(round))
     return NULL;
-  }
 
+  const char *id = round->operation->database->source;
   const struct instance_command command = {.instance = copy_await_primary(round, id), .action = ENGINE_DESCRIBE};
   AUTO_JSON json_t *server = describe(round, id, &command);
   if (!json_flag(server, "timescaledb"))
@@ -253,6 +255,9 @@ static void copy(const struct operation_round *round) {
 }
 
 static void verify(const struct operation_round *round, const Model__Service *source) {
+  if (!require_stoppable_source(round))
+    return;
+
   Model__DatabaseWork *work = round->operation->database;
   const struct instance_command command = {.instance = locked_instance(round), .action = ENGINE_LOCK_TIME};
   if (!command.instance) {

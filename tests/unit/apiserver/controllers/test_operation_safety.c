@@ -254,6 +254,18 @@ static void an_import_does_not_start_if_its_source_may_still_run_on_a_lost_node(
   assert_non_null(strstr(operation->error, "shop/old may still run on the unreachable node n2"));
 }
 
+static void an_import_does_not_stop_its_source_after_a_node_was_lost_during_the_copy(void **state) {
+  struct world *w = *state;
+  AUTO_PB Model__Operation *operation = written_import(w, DB_PHASE_VERIFY);
+  put_running(w, "old", 1, true);
+  put_node(w, "n2", false, NULL);
+  put_instance(w, "shop", "old", 2, 1, "n2", MODEL__DESIRED__DESIRED_STOP);
+
+  assert_int_equal(run(w, db_import_kind.advance, operation, 0, false), 0);
+  assert_true(operation->failing);
+  assert_non_null(strstr(operation->error, "shop/old may still run on the unreachable node n2"));
+}
+
 /* ---- failovers ---- */
 
 static void wait_for_primary(const struct operation_round *round) {
@@ -464,6 +476,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(an_import_fails_if_its_destination_is_gone_after_the_copy, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(an_import_runs_until_its_destination_is_unlocked, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(an_import_does_not_start_if_its_source_may_still_run_on_a_lost_node, world_setup, world_teardown),
+      cmocka_unit_test_setup_teardown(an_import_does_not_stop_its_source_after_a_node_was_lost_during_the_copy, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(time_without_a_leader_does_not_count, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_node_drill_that_was_not_observed_fails, world_setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_node_drill_succeeds_only_once_its_services_have_recovered, world_setup, world_teardown),
