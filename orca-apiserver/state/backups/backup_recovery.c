@@ -9,6 +9,7 @@
 #include "common/mutant.h"
 #include "common/spec/engines/backup_rules.h"
 #include "orca-apiserver/state/backups/archived_databases.h"
+#include "orca-apiserver/state/backups/copy_evidence.h"
 #include "orca-apiserver/state/backups/interrupted_rollback.h"
 #include "orca-apiserver/state/backups/recovery_hold.h"
 #include "orca-apiserver/state/commands/command_runs.h"
@@ -139,21 +140,6 @@ bool recovery_can_replace(const struct api_cache *cache, const Model__Backup *ba
       return false;
 
   return backup_is_restorable(backup) && strcmp(backup_restore_slot(cache, backup), backup_restore_slot(cache, planned)) == 0;
-}
-
-/* A backup in which something is missing is the last resort. */
-bool recovery_prefers(const struct api_cache *cache, const Model__Backup *b, const Model__Backup *than) {
-  if (!than)
-    return true;
-
-  bool live = backup_is_live_copy(cache, b);
-  bool other_live = backup_is_live_copy(cache, than);
-  if (live && other_live)
-    return backup_is_newer(b, than);
-
-  if (backup_is_whole(b) != backup_is_whole(than))
-    return backup_is_whole(b);
-  return live != other_live && !backup_is_whole(b) ? live : backup_is_newer(b, than);
 }
 
 static void choose_backups(const struct api_cache *cache, struct recovery_plan *plan) {
@@ -423,23 +409,13 @@ bool recovery_delays_backup(const struct api_cache *cache, const struct backup_s
   return false;
 }
 
-static const Model__Backup *best_backup_of(const struct api_cache *cache, const struct recovery_volume *v) {
-  struct api_records all = api_records_of_project(cache, API_BACKUPS, v->project);
-  const Model__Backup *best = NULL;
-
-  for (const Model__Backup *b; (b = api_next(&all));)
-    if (backup_has_volume(cache, b, v->name, v->slot) && backup_is_restorable(b) && recovery_prefers(cache, b, best))
-      best = b;
-  return best;
-}
-
 /* The step names the backup to restore, because later backups may contain only the empty storage. */
 static void report_unverified(const struct api_cache *cache, Model__Operation *operation, const struct recovery_volume *v) {
   char volume[VOLUME_ID_MAX], id[BACKUP_ID_MAX];
   volume_record_id(volume, v->record);
   Model__OperationStep *step = operation_add_step(operation, RECOVERY_STEP_UNVERIFIED, volume);
 
-  const Model__Backup *backup = best_backup_of(cache, v);
+  const Model__Backup *backup = volume_preferred_backup(cache, v->record);
   if (!backup) {
     operation_set_step(step, OPERATION(SUCCEEDED), NOT_VERIFIED ". It has no backup");
     return;

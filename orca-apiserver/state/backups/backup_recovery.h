@@ -75,7 +75,6 @@ bool recovery_restores_database(const struct api_cache *cache, const Model__Serv
 bool recovery_restores_volume(const struct api_cache *cache, const Model__VolumeRecord *volume);
 /* Returns whether the part's scheduled backup must wait, because the unfinished recovery has not restored its data. */
 bool recovery_delays_backup(const struct api_cache *cache, const struct backup_subject *subject, const struct backup_part *part);
-bool recovery_prefers(const struct api_cache *cache, const Model__Backup *backup, const Model__Backup *than); /* true if `than` is NULL */
 /* Returns whether `backup` can restore these volumes instead of `planned`. */
 bool recovery_can_replace(const struct api_cache *cache, const Model__Backup *backup, const Model__Backup *planned, char **volumes, size_t count);
 

@@ -178,6 +178,21 @@ bool backup_is_live_copy(const struct api_cache *cache, const Model__Backup *bac
   return spec && (!spec->backup || (!spec->backup->n_pre_hook && !spec->backup->dump_volume));
 }
 
+/* A backup in which something is missing is the last resort. */
+bool recovery_prefers(const struct api_cache *cache, const Model__Backup *b, const Model__Backup *than) {
+  if (!than)
+    return true;
+
+  bool live = backup_is_live_copy(cache, b);
+  bool other_live = backup_is_live_copy(cache, than);
+  if (live && other_live)
+    return backup_is_newer(b, than);
+
+  if (backup_is_whole(b) != backup_is_whole(than))
+    return backup_is_whole(b);
+  return live != other_live && !backup_is_whole(b) ? live : backup_is_newer(b, than);
+}
+
 bool backup_is_newest_whole(const struct api_cache *cache, const Model__Backup *backup) {
   bool live = backup_is_live_copy(cache, backup);
   if ((!backup_is_whole(backup) && !live) || !is_of_present_kind(cache, backup))

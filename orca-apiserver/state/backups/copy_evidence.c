@@ -84,22 +84,35 @@ const Model__CopyNote *node_last_complete_sync(const struct api_cache *cache, co
 
 /* ---- traces ---- */
 
+static bool can_restore(const struct api_cache *cache, const Model__Backup *backup, const Model__VolumeRecord *record) {
+  return backup_is_restorable(backup) && backup_has_volume(cache, backup, record->name, PB_STR(record->slot));
+}
+
 const Model__Backup *volume_newest_backup(const struct api_cache *cache, const Model__VolumeRecord *record) {
   struct api_records all = api_records_of_project(cache, API_BACKUPS, record->project);
   const Model__Backup *newest = NULL;
 
   for (const Model__Backup *b; (b = api_next(&all));)
-    if (backup_is_restorable(b) && backup_has_volume(cache, b, record->name, PB_STR(record->slot)) && backup_is_newer(b, newest))
+    if (can_restore(cache, b, record) && backup_is_newer(b, newest))
       newest = b;
   return newest;
 }
 
-/* Without node_started_ms, a backup may name the node that found it. */
-static struct volume_use_trace backup_trace(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  const Model__Backup *newest = volume_newest_backup(cache, record);
-  if (!newest || !newest->found || !newest->node_started_ms)
+const Model__Backup *volume_preferred_backup(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  struct api_records all = api_records_of_project(cache, API_BACKUPS, record->project);
+  const Model__Backup *best = NULL;
+
+  for (const Model__Backup *b; (b = api_next(&all));)
+    if (can_restore(cache, b, record) && recovery_prefers(cache, b, best))
+      best = b;
+  return best;
+}
+
+/* Without node_started_ms, a backup may name the node that found it. Accepts NULL. */
+static struct volume_use_trace backup_trace(const Model__Backup *backup) {
+  if (!backup || !backup->found || !backup->node_started_ms)
     return (struct volume_use_trace){0};
-  return (struct volume_use_trace){PB_STR(newest->node), newest->requested_ms, newest};
+  return (struct volume_use_trace){PB_STR(backup->node), backup->requested_ms, backup};
 }
 
 static struct volume_use_trace note_trace(const struct api_cache *cache, const Model__VolumeCopy *copy) {
@@ -124,17 +137,16 @@ int64_t volume_last_note_ms(const struct api_cache *cache, const Model__VolumeRe
   return newest_note_trace(cache, record).ms;
 }
 
-struct volume_use_trace volume_last_trace(const struct api_cache *cache, const Model__VolumeRecord *record) {
+struct volume_use_trace volume_last_trace(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__Backup *backup) {
   const Model__VolumeCopy *current = volume_current(record);
   struct volume_use_trace last = newest_note_trace(cache, record);
   if (current && (!last.node || copy_activated_ms(cache, current) >= last.ms))
     last = (struct volume_use_trace){PB_STR(current->node), copy_activated_ms(cache, current), NULL};
 
-  const Model__Backup *backup = volume_newest_backup(cache, record);
   if (!backup || backup->requested_ms < last.ms)
     return last;
 
-  const char *node = backup_trace(cache, record).node;
+  const char *node = backup_trace(backup).node;
   return (struct volume_use_trace){node ? node : last.node, backup->requested_ms, backup};
 }
 
@@ -153,7 +165,7 @@ struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, co
   if (!state || !volume_can_be_superseded(record))
     return (struct volume_use_trace){0};
 
-  struct volume_use_trace backup = backup_trace(cache, record), newest = newest_note_trace(cache, record);
+  struct volume_use_trace backup = backup_trace(volume_newest_backup(cache, record)), newest = newest_note_trace(cache, record);
   bool backup_counts = backup.node && (kinds == TRACE_ANY || strcmp(backup.node, PB_STR(copy->node)) == 0);
   if (backup_counts && backup.ms >= newest.ms)
     newest = backup;

@@ -31,6 +31,9 @@ const Model__CopyNote *node_last_complete_sync(const struct api_cache *cache, co
 int64_t volume_last_note_ms(const struct api_cache *cache, const Model__VolumeRecord *record);               /* 0: there is none */
 const Model__Backup *volume_newest_backup(const struct api_cache *cache, const Model__VolumeRecord *record); /* that can be restored, or NULL */
 
+/* Returns the backup that a recovery restores, or NULL. It is older than the newest one if that is incomplete. */
+const Model__Backup *volume_preferred_backup(const struct api_cache *cache, const Model__VolumeRecord *record);
+
 /* A backup or a note shows which node had the active copy at that time. */
 struct volume_use_trace {
   const char *node; /* NULL: there is no trace */
@@ -38,8 +41,8 @@ struct volume_use_trace {
   const Model__Backup *backup; /* NULL: it is a note */
 };
 
-/* Returns the volume's newest trace, which may be the activation in the restored state. */
-struct volume_use_trace volume_last_trace(const struct api_cache *cache, const Model__VolumeRecord *record);
+/* Returns the newest trace among the notes, the activation in the restored state and the backup, which may be NULL. */
+struct volume_use_trace volume_last_trace(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__Backup *backup);
 
 enum volume_trace_kinds { TRACE_ANY, TRACE_NOTE }; /* TRACE_NOTE ignores a backup from another node than the copy's */
 

@@ -82,8 +82,14 @@ static bool has_data_after_backup(const struct api_cache *cache, const Model__Vo
   if (!is_complete || data_ms <= record->replaced_ms || !volume_can_be_superseded(record))
     return false;
 
-  const Model__Backup *backup = volume_newest_backup(cache, record);
+  const Model__Backup *backup = volume_preferred_backup(cache, record);
   return !backup || data_ms > backup->requested_ms;
+}
+
+/* Returns whether the backup that a recovery restores was created after another node took over from the copy. */
+static bool was_replaced_before_backup(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  struct volume_use_trace later = volume_trace_elsewhere(cache, record, copy, TRACE_ANY);
+  return later.backup && volume_preferred_backup(cache, record)->requested_ms >= later.ms;
 }
 
 /* Returns whether the copy may have newer data than the recorded copy or, if its node is lost, than the backup that would replace it. */
@@ -93,7 +99,7 @@ static bool may_be_newer(const struct api_cache *cache, const Model__VolumeRecor
   if (home_answers || copy->role == ROLE(NEW) || copy_is_untracked(cache, copy))
     return true;
 
-  bool is_newer_than_backup = has_later_activation(cache, copy) && !volume_trace_elsewhere(cache, record, copy, TRACE_ANY).backup;
+  bool is_newer_than_backup = has_later_activation(cache, copy) && !was_replaced_before_backup(cache, record, copy);
   return is_newer_than_backup || has_data_after_backup(cache, record, copy);
 }
 
@@ -382,8 +388,10 @@ static void record_recovery(struct volume_edit *edit, const Model__VolumeRecord 
   if (!volume_exists(cached) || !volume_can_be_superseded(cached))
     return;
 
+  /* Unless a copy is kept, returning copies are compared with the backup that replaces it. */
   const Model__VolumeCopy *kept = choose_copy(edit->cache, cached).copy;
-  struct volume_use_trace last = volume_last_trace(edit->cache, cached);
+  const Model__Backup *backup = kept ? volume_newest_backup(edit->cache, cached) : volume_preferred_backup(edit->cache, cached);
+  struct volume_use_trace last = volume_last_trace(edit->cache, cached, backup);
   const char *node = kept ? kept->node : PB_STR(last.node);
 
   Model__VolumeRecord *record = volume_edit_record(edit, cached);

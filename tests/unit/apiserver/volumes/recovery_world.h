@@ -84,6 +84,14 @@ static inline void put_found_backup(struct world *w, uint64_t number, const char
   put_backup(w, b);
 }
 
+static inline void put_incomplete_backup(struct world *w, uint64_t number, const char *node) {
+  put_found_backup(w, number, node);
+
+  Model__Backup *b = (void *)pb_clone(&backup_number(w, number)->base);
+  PB_SET(b, gap, MODEL__BACKUP_GAP__GAP_HOOK);
+  put_backup(w, b);
+}
+
 static inline void use_copy_on(struct world *w, const char *node) {
   AUTO_PB Model__NodeStatus *status = (void *)pb_clone(&api_cache_node_status(&w->api.cache, node)->base);
   AUTO_FREE char *key = xasprintf(KEY_NODE_STATUS "%s", node);

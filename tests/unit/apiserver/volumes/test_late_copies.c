@@ -125,12 +125,17 @@ static void test_a_copy_that_was_replaced_before_the_backup_is_not_late(void **s
 
 static void test_a_returning_standby_is_late_only_if_it_is_newer_than_the_restored_backup(void **state) {
   (void)state;
-  for (int newer = 0; newer < 2; newer++) {
+  for (int variant = 0; variant < 4; variant++) {
+    bool newer = variant % 2, has_skipped_backup = variant / 2;
     struct world *w = held(false);
     put_standby(w, 0);
     put_node(w, "n1", false, NULL);
     put_node(w, "n3", true, NULL);
+
     put_found_backup(w, 5, "n2");
+    if (has_skipped_backup)
+      put_incomplete_backup(w, 7, "n2");
+
     date_after_release(w, 1);
     switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n3", 0);
 

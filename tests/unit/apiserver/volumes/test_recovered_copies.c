@@ -423,6 +423,31 @@ static void test_a_backup_replaces_a_lost_copy_only_if_it_is_newer_than_the_sour
   }
 }
 
+static void test_a_skipped_backup_does_not_hide_a_standby_that_is_newer_than_the_restored_one(void **state) {
+  (void)state;
+  for (int newer = 0; newer < 2; newer++) {
+    struct world *w = held(false);
+    put_standby(w, 0);
+    put_found_backup(w, 5, "n2");
+    put_incomplete_backup(w, 7, "n2");
+    report_sync(w, "n1", "n2", T0 + (newer ? 6 : 4) * DAY, true);
+
+    assert_int_equal(volume_hold_outcome(&w->api.cache, data(w)).undecided, newer);
+    world_free(w);
+  }
+}
+
+static void test_a_skipped_backup_does_not_hide_a_copy_that_was_active_after_the_restored_one(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, T0 - DAY, 0);
+  report_activation(w, "n1", T0 + 4 * DAY);
+  put_incomplete_backup(w, 5, "n2");
+
+  assert_true(volume_hold_outcome(&w->api.cache, data(w)).undecided);
+  world_free(w);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_an_old_copy_keeps_its_date_when_the_home_server_is_replaced),
@@ -450,6 +475,8 @@ int main(void) {
       cmocka_unit_test(test_an_unreachable_standby_ranks_below_a_later_one_unless_it_was_the_source),
       cmocka_unit_test(test_a_later_backup_of_the_lost_node_replaces_a_copy_that_was_active_before),
       cmocka_unit_test(test_a_backup_replaces_a_lost_copy_only_if_it_is_newer_than_the_source_of_a_move),
+      cmocka_unit_test(test_a_skipped_backup_does_not_hide_a_standby_that_is_newer_than_the_restored_one),
+      cmocka_unit_test(test_a_skipped_backup_does_not_hide_a_copy_that_was_active_after_the_restored_one),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
