@@ -83,7 +83,7 @@ static json_t *describe(const struct operation_round *round, const char *id, con
   return NULL;
 }
 
-/* Fails the operation if the source has a replaced instance on a lost node. A stopped source would stay down until that instance has ended. */
+/* Fails the operation if the source has an instance on an unreachable node. A stopped source would stay down until that instance exits. */
 static bool require_stoppable_source(const struct operation_round *round) {
   const char *id = round->operation->database->source;
   AUTO_FREE char *project = database_project(id);
@@ -91,7 +91,7 @@ static bool require_stoppable_source(const struct operation_round *round) {
 
   struct err err;
   for (const Model__Instance *instance; (instance = api_next(&instances));) {
-    if (instance->desired != MODEL__DESIRED__DESIRED_RUN && instance_check_reachable(round->cache, instance, &err) < 0) {
+    if (instance_check_reachable(round->cache, instance, &err) < 0) {
       operation_fail(round->operation, "%s", err.msg);
       return false;
     }

@@ -246,6 +246,7 @@ static void an_import_does_not_start_if_its_source_may_still_run_on_a_lost_node(
   struct world *w = *state;
   AUTO_PB Model__Operation *operation = written_import(w, DB_PHASE_CHECK);
   put_running(w, "old", 1, true);
+  put_node(w, "n1", true, NULL);
   put_node(w, "n2", false, NULL);
   put_instance(w, "shop", "old", 2, 1, "n2", MODEL__DESIRED__DESIRED_STOP);
 
@@ -258,8 +259,9 @@ static void an_import_does_not_stop_its_source_after_a_node_was_lost_during_the_
   struct world *w = *state;
   AUTO_PB Model__Operation *operation = written_import(w, DB_PHASE_VERIFY);
   put_running(w, "old", 1, true);
+  put_node(w, "n1", true, NULL);
   put_node(w, "n2", false, NULL);
-  put_instance(w, "shop", "old", 2, 1, "n2", MODEL__DESIRED__DESIRED_STOP);
+  put_instance(w, "shop", "old", 2, 1, "n2", MODEL__DESIRED__DESIRED_RUN); /* a member is not replaced */
 
   assert_int_equal(run(w, db_import_kind.advance, operation, 0, false), 0);
   assert_true(operation->failing);
