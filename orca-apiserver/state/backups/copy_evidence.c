@@ -137,12 +137,13 @@ int64_t volume_last_note_ms(const struct api_cache *cache, const Model__VolumeRe
   return newest_note_trace(cache, record).ms;
 }
 
-struct volume_use_trace volume_last_trace(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__Backup *backup) {
+struct volume_use_trace volume_last_trace(const struct api_cache *cache, const Model__VolumeRecord *record) {
   const Model__VolumeCopy *current = volume_current(record);
   struct volume_use_trace last = newest_note_trace(cache, record);
   if (current && (!last.node || copy_activated_ms(cache, current) >= last.ms))
     last = (struct volume_use_trace){PB_STR(current->node), copy_activated_ms(cache, current), NULL};
 
+  const Model__Backup *backup = volume_newest_backup(cache, record);
   if (!backup || backup->requested_ms < last.ms)
     return last;
 
@@ -157,6 +158,11 @@ static int64_t active_since_ms(const struct api_cache *cache, const Model__Volum
 
   const Model__CopyNote *sync = copy_is_in_use(cache, copy) ? node_last_complete_sync(cache, record, copy->node) : NULL;
   return sync ? MAX(since_ms, sync->ms) : since_ms;
+}
+
+static void backdate(struct volume_use_trace *trace, struct volume_use_trace other, int64_t after_ms) {
+  if (other.node && other.ms > after_ms && strcmp(other.node, trace->node) == 0)
+    trace->ms = MIN(trace->ms, other.ms);
 }
 
 struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
@@ -175,13 +181,17 @@ struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, co
     return (struct volume_use_trace){0};
 
   /* Use the earliest time, so that the copy ranks below the other node's backup and copies. */
-  if (backup.node && backup.ms > after_ms && strcmp(backup.node, newest.node) == 0)
-    newest.ms = MIN(newest.ms, backup.ms);
-
-  for (size_t i = 0; i < record->n_copies; i++) {
-    struct volume_use_trace trace = note_trace(cache, record->copies[i]);
-    if (trace.node && trace.ms > after_ms && strcmp(trace.node, newest.node) == 0)
-      newest.ms = MIN(newest.ms, trace.ms);
-  }
+  backdate(&newest, backup, after_ms);
+  backdate(&newest, backup_trace(volume_preferred_backup(cache, record)), after_ms);
+  for (size_t i = 0; i < record->n_copies; i++)
+    backdate(&newest, note_trace(cache, record->copies[i]), after_ms);
   return newest;
+}
+
+bool copy_was_replaced_before_backup(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  struct volume_use_trace preferred = backup_trace(volume_preferred_backup(cache, record));
+  if (!preferred.node || strcmp(preferred.node, PB_STR(copy->node)) == 0 || preferred.ms <= copy_activated_ms(cache, copy))
+    return false;
+
+  return volume_trace_elsewhere(cache, record, copy, TRACE_ANY).backup != NULL;
 }

@@ -31,7 +31,7 @@ const Model__CopyNote *node_last_complete_sync(const struct api_cache *cache, co
 int64_t volume_last_note_ms(const struct api_cache *cache, const Model__VolumeRecord *record);               /* 0: there is none */
 const Model__Backup *volume_newest_backup(const struct api_cache *cache, const Model__VolumeRecord *record); /* that can be restored, or NULL */
 
-/* Returns the backup that a recovery restores, or NULL. It is older than the newest one if that is incomplete. */
+/* Returns the volume's best backup by recovery_prefers(), or NULL. It may be older than the newest backup. */
 const Model__Backup *volume_preferred_backup(const struct api_cache *cache, const Model__VolumeRecord *record);
 
 /* A backup or a note shows which node had the active copy at that time. */
@@ -41,14 +41,17 @@ struct volume_use_trace {
   const Model__Backup *backup; /* NULL: it is a note */
 };
 
-/* Returns the newest trace among the notes, the activation in the restored state and the backup, which may be NULL. */
-struct volume_use_trace volume_last_trace(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__Backup *backup);
+/* Returns the volume's newest trace, which may be the activation in the restored state. */
+struct volume_use_trace volume_last_trace(const struct api_cache *cache, const Model__VolumeRecord *record);
 
 enum volume_trace_kinds { TRACE_ANY, TRACE_NOTE }; /* TRACE_NOTE ignores a backup from another node than the copy's */
 
 /* Returns the volume's newest trace if it is from another node than the copy's, and later than both the restored state and the copy's earliest
- * possible activation. Its time is the earliest among that node's later notes and its newest backup. */
+ * possible activation. Its time is the earliest among that node's later notes, the newest backup and the preferred backup. */
 struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                                                enum volume_trace_kinds kinds);
+
+/* Returns whether another node created the preferred backup after the copy's last activation. */
+bool copy_was_replaced_before_backup(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy);
 
 #endif

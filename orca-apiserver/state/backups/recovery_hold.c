@@ -86,12 +86,6 @@ static bool has_data_after_backup(const struct api_cache *cache, const Model__Vo
   return !backup || data_ms > backup->requested_ms;
 }
 
-/* Returns whether the backup that a recovery restores was created after another node took over from the copy. */
-static bool was_replaced_before_backup(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
-  struct volume_use_trace later = volume_trace_elsewhere(cache, record, copy, TRACE_ANY);
-  return later.backup && volume_preferred_backup(cache, record)->requested_ms >= later.ms;
-}
-
 /* Returns whether the copy may have newer data than the recorded copy or, if its node is lost, than the backup that would replace it. */
 static bool may_be_newer(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
   const Model__VolumeCopy *current = volume_current(record);
@@ -99,7 +93,7 @@ static bool may_be_newer(const struct api_cache *cache, const Model__VolumeRecor
   if (home_answers || copy->role == ROLE(NEW) || copy_is_untracked(cache, copy))
     return true;
 
-  bool is_newer_than_backup = has_later_activation(cache, copy) && !was_replaced_before_backup(cache, record, copy);
+  bool is_newer_than_backup = has_later_activation(cache, copy) && !copy_was_replaced_before_backup(cache, record, copy);
   return is_newer_than_backup || has_data_after_backup(cache, record, copy);
 }
 
@@ -388,10 +382,8 @@ static void record_recovery(struct volume_edit *edit, const Model__VolumeRecord 
   if (!volume_exists(cached) || !volume_can_be_superseded(cached))
     return;
 
-  /* Unless a copy is kept, returning copies are compared with the backup that replaces it. */
   const Model__VolumeCopy *kept = choose_copy(edit->cache, cached).copy;
-  const Model__Backup *backup = kept ? volume_newest_backup(edit->cache, cached) : volume_preferred_backup(edit->cache, cached);
-  struct volume_use_trace last = volume_last_trace(edit->cache, cached, backup);
+  struct volume_use_trace last = volume_last_trace(edit->cache, cached);
   const char *node = kept ? kept->node : PB_STR(last.node);
 
   Model__VolumeRecord *record = volume_edit_record(edit, cached);
@@ -407,6 +399,8 @@ static void record_recovery(struct volume_edit *edit, const Model__VolumeRecord 
   }
 
   Model__VolumeRecovery *recovery = add_recovery(edit, record, node, last.ms, is_lost);
+  PB_SET(recovery, discarded_ms, cached->replaced_ms);
+
   const Model__VolumeCopy *current = volume_current(cached);
   if (current) {
     recovery->copy = xstrdup(current->name);

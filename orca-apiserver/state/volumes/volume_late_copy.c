@@ -1,9 +1,11 @@
 #include "orca-apiserver/state/volumes/volume_late_copy.h"
 
+#include <assert.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "common/bus/pb.h"
+#include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
 
 /* A copy with its last activation or complete sync. */
@@ -18,6 +20,15 @@ static const Model__FoundCopy *available_copy(const struct api_cache *cache, con
   return node_can_work(cache, PB_STR(copy->node)) ? node_found_copy(cache, copy->node, copy->name) : NULL;
 }
 
+static bool is_after_chosen_data(const Model__VolumeRecovery *recovery, int64_t ms) {
+  return recovery->chosen_ms && ms > MAX(recovery->chosen_ms, recovery->discarded_ms) && ms < recovery->ms;
+}
+
+/* Returns whether the restored state records a move or failover from the copy, after the data that replaced the lost copy. */
+static bool was_active_after_chosen_data(const Model__VolumeRecovery *recovery, const Model__VolumeCopy *copy) {
+  return copy->doubt == MODEL__COPY_DOUBT__DOUBT_NONE && !copy_is_placeholder(copy) && is_after_chosen_data(recovery, copy->since_ms);
+}
+
 static struct dated_copy date_old_copy(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
   const Model__FoundCopy *found = copy->role == MODEL__COPY_ROLE__COPY_OLD ? available_copy(cache, copy) : NULL;
   if (!found)
@@ -29,9 +40,14 @@ static struct dated_copy date_old_copy(const struct api_cache *cache, const Mode
   if (note && note->complete)
     return (struct dated_copy){copy, found, note->ms, PB_STR(note->source)};
 
-  /* A volume that never had a second copy has no note. */
-  if (!note && record->recovery && strcmp(PB_STR(record->recovery->copy), copy->name) == 0)
+  if (note || !record->recovery)
+    return (struct dated_copy){0};
+
+  /* A volume's first copy may have no note. */
+  if (strcmp(PB_STR(record->recovery->copy), copy->name) == 0)
     return (struct dated_copy){copy, found, record->recovery->activated_ms, NULL};
+  if (was_active_after_chosen_data(record->recovery, copy))
+    return (struct dated_copy){copy, found, 0, NULL};
   return (struct dated_copy){0};
 }
 
@@ -40,16 +56,23 @@ static bool supersedes(struct dated_copy dated, const char *node, int64_t ms) {
   return dated.ms > ms && (!dated.source || strcmp(dated.source, node) != 0);
 }
 
-/* Returns whether the copy has writes that the lost node accepted after the data that replaced its copy. */
+/* Returns whether the copy was the active one when its node was lost. */
+static bool is_lost_copy(const Model__VolumeRecovery *recovery, struct dated_copy dated) {
+  return !dated.source && copy_was_on_node(dated.copy, dated.found, PB_STR(recovery->node)) && dated.ms >= recovery->activated_ms;
+}
+
+/* Returns whether the copy has writes that are missing from the data that replaced the lost copy. */
 static bool has_lost_writes(const Model__VolumeRecord *record, struct dated_copy dated) {
   const Model__VolumeRecovery *recovery = record->recovery;
   bool is_kept = volume_current(record) && record->replaced_ms < recovery->ms;
   if (!recovery->lost || is_kept)
     return false;
 
+  if (is_after_chosen_data(recovery, dated.ms))
+    return true;
   if (dated.source)
     return dated.ms > recovery->used_ms;
-  return copy_was_on_node(dated.copy, dated.found, PB_STR(recovery->node)) && dated.ms >= recovery->activated_ms;
+  return is_lost_copy(recovery, dated) || was_active_after_chosen_data(recovery, dated.copy);
 }
 
 static bool is_late(const Model__VolumeRecord *record, struct dated_copy dated) {
@@ -136,6 +159,24 @@ const Model__VolumeCopy *volume_last_noted_copy(const struct api_cache *cache, c
       consider(&newest, dated);
   }
   return newest_of(&newest);
+}
+
+void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecord *record) {
+  Model__VolumeRecovery *recovery = record->recovery;
+  if (!recovery)
+    return;
+
+  const Model__VolumeOperation *operation = record->operation;
+  const Model__VolumeCopy *copy = volume_copy(record, operation->copy);
+  assert(copy);
+
+  const Model__Backup *backup = *PB_STR(operation->backup) ? backup_by_id(cache, operation->backup, NULL) : NULL;
+  PB_SET(recovery, chosen_ms, backup ? backup->requested_ms : copy->since_ms);
+
+  /* Its standby copies have no later writes. */
+  struct dated_copy dated = date_old_copy(cache, record, copy);
+  if (dated.copy && is_lost_copy(recovery, dated))
+    PB_SET(recovery, lost, false);
 }
 
 void volume_dismiss_late_copies(const struct api_cache *cache, Model__VolumeRecord *record, int64_t decided_ms) {

@@ -13,8 +13,9 @@ static uint32_t late_number(const struct world *w) {
 }
 
 /* Runs an operation on day 11 that activates the copy, or a new one on the node if `copy` is 0. */
-static void run_operation(struct world *w, Model__VolumeWork work, const char *node, uint32_t copy, bool by_recovery) {
+static void run_operation(struct world *w, Model__VolumeWork work, const char *node, uint32_t copy, bool by_recovery, const char *backup) {
   Model__VolumeOperation shared = MODEL__VOLUME_OPERATION__INIT;
+  shared.backup = TEXT(backup);
   PB_SET(&shared, by_recovery, by_recovery);
   shared.id = TEXT("switch");
   shared.node = TEXT(node);
@@ -42,7 +43,15 @@ static void run_operation(struct world *w, Model__VolumeWork work, const char *n
 }
 
 static void switch_to(struct world *w, Model__VolumeWork work, const char *node, uint32_t copy) {
-  run_operation(w, work, node, copy, false);
+  run_operation(w, work, node, copy, false, NULL);
+}
+
+static void restore_on_n3(struct world *w, uint64_t number) {
+  char id[BACKUP_ID_MAX];
+  backup_id(backup_number(w, number), id);
+
+  date_after_release(w, 1);
+  run_operation(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n3", 0, false, id);
 }
 
 static void restore_on_n1(struct world *w) {
@@ -123,25 +132,86 @@ static void test_a_copy_that_was_replaced_before_the_backup_is_not_late(void **s
   world_free(w);
 }
 
+/* n2 has the active copy and n1 a second one. Both are unreachable. */
+static struct world *held_without_copies(Model__CopyRole role, int64_t since_ms) {
+  struct world *w = held(false);
+  put_second_copy(w, role, since_ms, 0);
+  put_node(w, "n1", false, NULL);
+  put_node(w, "n3", true, NULL);
+  return w;
+}
+
 static void test_a_returning_standby_is_late_only_if_it_is_newer_than_the_restored_backup(void **state) {
   (void)state;
-  for (int variant = 0; variant < 4; variant++) {
-    bool newer = variant % 2, has_skipped_backup = variant / 2;
-    struct world *w = held(false);
-    put_standby(w, 0);
-    put_node(w, "n1", false, NULL);
-    put_node(w, "n3", true, NULL);
+  static const struct {
+    bool has_incomplete_backup;
+    uint64_t restored;
+    int64_t synced_ms;
+    uint32_t late;
+  } cases[] = {
+      {false, 5, T0 + 4 * DAY, 0}, {false, 5, T0 + 6 * DAY, 2}, {true, 5, T0 + 4 * DAY, 0}, {true, 5, T0 + 6 * DAY, 2}, {true, 7, T0 + 6 * DAY, 0},
+  };
 
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct world *w = held_without_copies(MODEL__COPY_ROLE__COPY_STANDBY, T0);
     put_found_backup(w, 5, "n2");
-    if (has_skipped_backup)
+    if (cases[i].has_incomplete_backup)
       put_incomplete_backup(w, 7, "n2");
-
-    date_after_release(w, 1);
-    switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n3", 0);
+    restore_on_n3(w, cases[i].restored);
 
     put_node(w, "n1", true, "-1-2-shop.data");
-    report_sync(w, "n1", "n2", T0 + (newer ? 6 : 4) * DAY, true);
-    assert_int_equal(late_number(w), newer ? 2 : 0);
+    report_sync(w, "n1", "n2", cases[i].synced_ms, true);
+    assert_int_equal(late_number(w), cases[i].late);
+    world_free(w);
+  }
+}
+
+/* Backup 5 is restored. The restored state records that n2 took over from n1. */
+static struct world *restored_after_switch(int64_t switched_ms, bool was_restore) {
+  struct world *w = held_without_copies(MODEL__COPY_ROLE__COPY_OLD, switched_ms);
+  put_found_backup(w, 5, "n1");
+
+  AUTO_PB Model__VolumeRecord *record = (void *)pb_clone(&data(w)->base);
+  PB_SET(record->copies[0], since_ms, switched_ms);
+  PB_SET(record, replaced_ms, was_restore ? switched_ms : 0);
+  put(w, KEY_VOLUMES "shop/data", &record->base);
+
+  restore_on_n3(w, 5);
+  return w;
+}
+
+static void test_the_returning_source_of_a_move_is_late_only_if_it_is_newer_than_the_restored_backup(void **state) {
+  (void)state;
+  static const struct {
+    int64_t switched_ms;
+    bool was_restore;
+    uint32_t late;
+  } cases[] = {{T0 + 6 * DAY, false, 2}, {T0 + 4 * DAY, false, 0}, {T0 + 6 * DAY, true, 0}};
+
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct world *w = restored_after_switch(cases[i].switched_ms, cases[i].was_restore);
+
+    put_node(w, "n1", true, "-1-2-shop.data");
+    assert_int_equal(late_number(w), cases[i].late);
+    world_free(w);
+  }
+}
+
+static void test_an_older_copy_is_not_late_after_a_revert_to_the_lost_copy(void **state) {
+  (void)state;
+  for (int is_standby = 0; is_standby < 2; is_standby++) {
+    struct world *w = is_standby ? held_without_copies(MODEL__COPY_ROLE__COPY_STANDBY, T0) : restored_after_switch(T0 + 6 * DAY, false);
+    if (is_standby)
+      restore_on_n3(w, 2);
+
+    put_node(w, "n2", true, "shop.data");
+    assert_int_equal(late_number(w), 1);
+    switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, "n2", 1);
+
+    put_node(w, "n1", true, "-1-2-shop.data");
+    if (is_standby)
+      report_sync(w, "n1", "n2", T0 + 6 * DAY, true);
+    assert_int_equal(late_number(w), 0);
     world_free(w);
   }
 }
@@ -206,7 +276,7 @@ static void test_only_the_users_choice_dismisses_a_copy_and_only_if_it_was_reach
     PB_SET(&status, since_ms, cases[i].returned_ms);
     put(w, KEY_NODE_STATUS "n2", &status.base);
 
-    run_operation(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0, cases[i].by_recovery);
+    run_operation(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0, cases[i].by_recovery, NULL);
     assert_int_equal(late_number(w), cases[i].late);
     world_free(w);
   }
@@ -347,6 +417,8 @@ int main(void) {
       cmocka_unit_test(test_the_lost_copy_outdates_its_backup_until_the_user_chooses),
       cmocka_unit_test(test_a_copy_that_was_replaced_before_the_backup_is_not_late),
       cmocka_unit_test(test_a_returning_standby_is_late_only_if_it_is_newer_than_the_restored_backup),
+      cmocka_unit_test(test_the_returning_source_of_a_move_is_late_only_if_it_is_newer_than_the_restored_backup),
+      cmocka_unit_test(test_an_older_copy_is_not_late_after_a_revert_to_the_lost_copy),
       cmocka_unit_test(test_the_standby_of_a_kept_volume_is_not_late_after_a_move_or_restore),
       cmocka_unit_test(test_a_move_does_not_hide_a_late_copy),
       cmocka_unit_test(test_a_copy_that_was_activated_after_the_recovery_is_not_late),

@@ -448,6 +448,27 @@ static void test_a_skipped_backup_does_not_hide_a_copy_that_was_active_after_the
   world_free(w);
 }
 
+static void test_a_skipped_backup_does_not_hide_a_takeover_before_the_restored_one(void **state) {
+  (void)state;
+  for (int twice = 0; twice < 2; twice++) {
+    struct world *w = held(false);
+    put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, T0 - DAY, 0);
+    report_activation(w, "n1", T0 + 4 * DAY);
+    put_found_backup(w, 5, twice ? "n3" : "n2");
+    put_incomplete_backup(w, 7, "n2");
+
+    expect_plan_and_release(w, "shop/data restore 5; ");
+    world_free(w);
+  }
+
+  struct world *w = held(true);
+  put_found_backup(w, 5, "n3");
+  put_incomplete_backup(w, 7, "n3");
+
+  assert_true(rank_after_release(w, 1) < T0 + 5 * DAY);
+  world_free(w);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_an_old_copy_keeps_its_date_when_the_home_server_is_replaced),
@@ -477,6 +498,7 @@ int main(void) {
       cmocka_unit_test(test_a_backup_replaces_a_lost_copy_only_if_it_is_newer_than_the_source_of_a_move),
       cmocka_unit_test(test_a_skipped_backup_does_not_hide_a_standby_that_is_newer_than_the_restored_one),
       cmocka_unit_test(test_a_skipped_backup_does_not_hide_a_copy_that_was_active_after_the_restored_one),
+      cmocka_unit_test(test_a_skipped_backup_does_not_hide_a_takeover_before_the_restored_one),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
