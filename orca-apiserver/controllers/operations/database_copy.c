@@ -83,25 +83,24 @@ static json_t *describe(const struct operation_round *round, const char *id, con
   return NULL;
 }
 
-/* Fails the operation if the source has an instance on an unreachable node. A stopped source would stay down until that instance exits. */
-static bool require_stoppable_source(const struct operation_round *round) {
+/* A stopped source would stay down until its instances on unreachable nodes exit. */
+static int check_source_reachable(const struct operation_round *round, struct err *err) {
   const char *id = round->operation->database->source;
   AUTO_FREE char *project = database_project(id);
   struct api_records instances = api_records_of(round->cache, API_INSTANCES, project, id + strlen(project) + 1);
 
-  struct err err;
-  for (const Model__Instance *instance; (instance = api_next(&instances));) {
-    if (instance_check_reachable(round->cache, instance, &err) < 0) {
-      operation_fail(round->operation, "%s", err.msg);
-      return false;
-    }
-  }
-  return true;
+  for (const Model__Instance *instance; (instance = api_next(&instances));)
+    if (instance_check_reachable(round->cache, instance, err) < 0)
+      return -1;
+  return 0;
 }
 
 json_t *copy_describe_source(const struct operation_round *round) {
-  if (!require_stoppable_source(round))
+  struct err err;
+  if (check_source_reachable(round, &err) < 0) {
+    operation_fail(round->operation, "%s", err.msg);
     return NULL;
+  }
 
   const char *id = round->operation->database->source;
   const struct instance_command command = {.instance = copy_await_primary(round, id), .action = ENGINE_DESCRIBE};
@@ -255,8 +254,11 @@ static void copy(const struct operation_round *round) {
 }
 
 static void verify(const struct operation_round *round, const Model__Service *source) {
-  if (!require_stoppable_source(round))
+  struct err err;
+  if (check_source_reachable(round, &err) < 0) {
+    phase_wait(round, err.msg);
     return;
+  }
 
   Model__DatabaseWork *work = round->operation->database;
   const struct instance_command command = {.instance = locked_instance(round), .action = ENGINE_LOCK_TIME};

@@ -264,6 +264,9 @@ static void an_import_does_not_stop_its_source_after_a_node_was_lost_during_the_
   put_instance(w, "shop", "old", 2, 1, "n2", MODEL__DESIRED__DESIRED_RUN); /* a member is not replaced */
 
   assert_int_equal(run(w, db_import_kind.advance, operation, 0, false), 0);
+  assert_false(operation->failing);
+
+  assert_int_equal(run(w, db_import_kind.advance, operation, 6 * 60 * 1000, false), 0);
   assert_true(operation->failing);
   assert_non_null(strstr(operation->error, "shop/old may still run on the unreachable node n2"));
 }
