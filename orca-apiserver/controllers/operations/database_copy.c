@@ -256,6 +256,7 @@ static void copy(const struct operation_round *round) {
 static void verify(const struct operation_round *round, const Model__Service *source) {
   struct err err;
   if (check_source_reachable(round, &err) < 0) {
+    tasks_drop(round->tasks, round->operation); /* the lock must be checked after the wait */
     phase_wait(round, err.msg);
     return;
   }

@@ -373,6 +373,10 @@ void tasks_sweep(struct operation_tasks *all) {
   }
 }
 
+void tasks_drop(struct operation_tasks *all, const Model__Operation *operation) {
+  task_free(api_smap_take(&all->by_operation, operation->id));
+}
+
 void tasks_clear(struct operation_tasks *all) {
   api_smap_clear(&all->by_operation, task_free);
 }

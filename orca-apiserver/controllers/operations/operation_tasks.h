@@ -43,6 +43,8 @@ char *task_quote(const struct operation_tasks *all, const char *project, const c
 
 /* Returns whether a command or deploy is running. The operation must not move on before its effects are known. */
 bool tasks_must_wait(const struct operation_tasks *all, const Model__Operation *operation);
+/* Drops the operation's task, if any, so that the next request starts it again. */
+void tasks_drop(struct operation_tasks *all, const Model__Operation *operation);
 /* Drops the tasks of operations that have ended or are in another phase. */
 void tasks_sweep(struct operation_tasks *all);
 void tasks_clear(struct operation_tasks *all);
