@@ -51,7 +51,8 @@ enum volume_trace_kinds { TRACE_ANY, TRACE_NOTE }; /* TRACE_NOTE ignores a backu
 struct volume_use_trace volume_trace_elsewhere(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                                                enum volume_trace_kinds kinds);
 
-/* Returns whether another node created the preferred backup after the copy's last activation. */
+/* Returns whether another node created the preferred backup after the copy's last activation, and the volume's newest trace is
+ * also a backup from another node. */
 bool copy_was_replaced_before_backup(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy);
 
 #endif

@@ -24,7 +24,8 @@ static bool is_after_chosen_data(const Model__VolumeRecovery *recovery, int64_t 
   return recovery->chosen_ms && ms > MAX(recovery->chosen_ms, recovery->discarded_ms) && ms < recovery->ms;
 }
 
-/* Returns whether the restored state records a move or failover from the copy, after the data that replaced the lost copy. */
+/* Returns whether the restored state records a move or failover from the copy, after the data that replaced the lost copy.
+ * has_data_after_backup() applies the same rule to reachable copies during the hold. */
 static bool was_active_after_chosen_data(const Model__VolumeRecovery *recovery, const Model__VolumeCopy *copy) {
   return copy->doubt == MODEL__COPY_DOUBT__DOUBT_NONE && !copy_is_placeholder(copy) && is_after_chosen_data(recovery, copy->since_ms);
 }
@@ -161,22 +162,41 @@ const Model__VolumeCopy *volume_last_noted_copy(const struct api_cache *cache, c
   return newest_of(&newest);
 }
 
+/* A revert to a returned copy adds its evidence, so that older copies are not reported when they return. */
+static void update_recovery(Model__VolumeRecovery *recovery, struct dated_copy dated) {
+  if (supersedes(dated, PB_STR(recovery->node), recovery->used_ms)) {
+    api_set_text(&recovery->node, dated.source ? dated.source : dated.copy->node);
+    PB_SET(recovery, used_ms, dated.ms);
+    PB_SET(recovery, lost, dated.source != NULL);
+  } else if (dated.source) {
+    PB_SET(recovery, used_ms, MAX(recovery->used_ms, dated.ms));
+  } else if (is_lost_copy(recovery, dated)) {
+    PB_SET(recovery, lost, false);
+  }
+}
+
+static int64_t chosen_data_ms(const struct api_cache *cache, const Model__VolumeRecord *record, struct dated_copy dated) {
+  const Model__VolumeOperation *operation = record->operation;
+  const Model__Backup *backup = *PB_STR(operation->backup) ? backup_by_id(cache, operation->backup, NULL) : NULL;
+  if (backup)
+    return backup->requested_ms;
+  if (dated.source)
+    return dated.ms;
+  return MAX(volume_copy(record, operation->copy)->since_ms, dated.ms);
+}
+
 void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecord *record) {
   Model__VolumeRecovery *recovery = record->recovery;
   if (!recovery)
     return;
 
-  const Model__VolumeOperation *operation = record->operation;
-  const Model__VolumeCopy *copy = volume_copy(record, operation->copy);
+  const Model__VolumeCopy *copy = volume_copy(record, record->operation->copy);
   assert(copy);
-
-  const Model__Backup *backup = *PB_STR(operation->backup) ? backup_by_id(cache, operation->backup, NULL) : NULL;
-  PB_SET(recovery, chosen_ms, backup ? backup->requested_ms : copy->since_ms);
-
-  /* Its standby copies have no later writes. */
   struct dated_copy dated = date_old_copy(cache, record, copy);
-  if (dated.copy && is_lost_copy(recovery, dated))
-    PB_SET(recovery, lost, false);
+  PB_SET(recovery, chosen_ms, chosen_data_ms(cache, record, dated));
+
+  if (dated.copy && dated.ms < recovery->ms)
+    update_recovery(recovery, dated);
 }
 
 void volume_dismiss_late_copies(const struct api_cache *cache, Model__VolumeRecord *record, int64_t decided_ms) {

@@ -216,6 +216,46 @@ static void test_an_older_copy_is_not_late_after_a_revert_to_the_lost_copy(void 
   }
 }
 
+static void test_only_a_newer_copy_is_late_after_a_revert_to_the_successor_or_its_standby(void **state) {
+  (void)state;
+  for (int standby_first = 0; standby_first < 2; standby_first++) {
+    struct world *w = held_without_copies(MODEL__COPY_ROLE__COPY_STANDBY, T0);
+    restore_on_n3(w, 2);
+
+    for (int turn = 0; turn < 2; turn++) {
+      uint32_t copy = 2;
+      if (turn == standby_first) {
+        copy = return_with_copy(w, "n4", T0 + 4 * DAY);
+      } else {
+        put_node(w, "n1", true, "-1-2-shop.data");
+        report_sync(w, "n1", "n4", T0 + 6 * DAY, true);
+      }
+
+      assert_int_equal(late_number(w), turn == 0 || standby_first ? copy : 0);
+      if (turn == 0)
+        switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, standby_first ? "n1" : "n4", copy);
+    }
+
+    put_node(w, "n2", true, "shop.data");
+    assert_int_not_equal(late_number(w), 1);
+    world_free(w);
+  }
+}
+
+static void test_a_revert_on_a_new_server_with_the_lost_name_does_not_hide_a_standby(void **state) {
+  (void)state;
+  struct world *w = held_without_copies(MODEL__COPY_ROLE__COPY_STANDBY, T0);
+  restore_on_n3(w, 2);
+
+  uint32_t copy = return_with_copy(w, "n2", T0 + 10 * DAY + HOUR);
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, "n2", copy);
+
+  put_node(w, "n1", true, "-1-2-shop.data");
+  report_sync(w, "n1", "n2", T0 + 6 * DAY, true);
+  assert_int_equal(late_number(w), 2);
+  world_free(w);
+}
+
 static void test_the_standby_of_a_kept_volume_is_not_late_after_a_move_or_restore(void **state) {
   (void)state;
   struct world *w = held(true);
@@ -419,6 +459,8 @@ int main(void) {
       cmocka_unit_test(test_a_returning_standby_is_late_only_if_it_is_newer_than_the_restored_backup),
       cmocka_unit_test(test_the_returning_source_of_a_move_is_late_only_if_it_is_newer_than_the_restored_backup),
       cmocka_unit_test(test_an_older_copy_is_not_late_after_a_revert_to_the_lost_copy),
+      cmocka_unit_test(test_only_a_newer_copy_is_late_after_a_revert_to_the_successor_or_its_standby),
+      cmocka_unit_test(test_a_revert_on_a_new_server_with_the_lost_name_does_not_hide_a_standby),
       cmocka_unit_test(test_the_standby_of_a_kept_volume_is_not_late_after_a_move_or_restore),
       cmocka_unit_test(test_a_move_does_not_hide_a_late_copy),
       cmocka_unit_test(test_a_copy_that_was_activated_after_the_recovery_is_not_late),
