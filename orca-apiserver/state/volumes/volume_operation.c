@@ -198,8 +198,9 @@ static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord 
     volume_edit_event(edit, record, "warn", "volume.reverted", "was reverted to copy %u on %s by %s", op->copy, op->node, PB_STR(op->by));
 }
 
-/* A replaced copy that nobody could look at may have the newest data: it stays until somebody removes it. */
-static void replace_current(const struct volume_edit *edit, Model__VolumeRecord *record, uint32_t number) {
+/* A replaced copy that nobody could look at may have the newest data: it stays until somebody removes it. So does a copy that has diverged from
+ * its replacement during a recovery. */
+static void replace_current(const struct volume_edit *edit, Model__VolumeRecord *record, uint32_t number, bool has_diverged) {
   const Model__VolumeCopy *current = volume_current(record);
   const Model__VolumeOperation *op = record->operation;
   bool expires =
@@ -207,7 +208,7 @@ static void replace_current(const struct volume_edit *edit, Model__VolumeRecord 
   if (current && current->number != number && record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
     volume_drop_copy(record, current->number);
   else if (current && current->number != number)
-    volume_set_replaced(edit, record, current->number, op->id, expires);
+    volume_set_replaced(edit, record, current->number, op->id, expires && !has_diverged);
   volume_set_role(edit, record, number, MODEL__COPY_ROLE__COPY_CURRENT, false);
   standby_follow_switch(edit, record, op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, expires);
 }
@@ -251,10 +252,13 @@ static void switch_copies(struct volume_edit *edit, const struct volume_group *g
     Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
     const Model__VolumeOperation *op = record->operation;
     uint32_t next = op->into ? op->into : op->copy;
+    const Model__VolumeCopy *activated = volume_copy(record, next);
+    bool has_diverged = activated && activated->unseen && activated->role == MODEL__COPY_ROLE__COPY_OLD;
+
     record_replacement(edit->cache, record, edit->now_ms);
     rollback_members_mark_copy(record, next);
     update_placeholder(record, next);
-    replace_current(edit, record, next);
+    replace_current(edit, record, next, has_diverged);
     if (op->saved)
       volume_set_replaced(edit, record, op->saved, op->id, true);
     if (op->undo)

@@ -503,6 +503,8 @@ int volume_begin_revert(struct volume_edit *edit, const Model__VolumeRecord *rec
       copies[i] = late_companion(edit->cache, links.volumes[i].record, copies[0]->node);
     else if (i && copies[0]->replaced_by)
       copies[i] = newest_old_copy(links.volumes[i].record, copies[0]->replaced_by);
+    else if (i && volume_awaits_choice(record))
+      copies[i] = volume_late_copy(edit->cache, links.volumes[i].record);
     if (copies[i] && strcmp(PB_STR(copies[i]->node), PB_STR(copies[0]->node)) != 0)
       copies[i] = NULL;
     links.volumes[i].replaced = copies[i] != NULL;

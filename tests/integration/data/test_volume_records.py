@@ -512,6 +512,44 @@ def test_status_reports_the_newer_copy_of_a_restored_volume_when_its_node_return
 
 @pytest.mark.long
 @pytest.mark.timeout(400)
+def test_status_does_not_recommend_the_source_of_a_move_after_a_revert_to_its_target():
+    with Cluster() as c:
+        n2, n3 = c.join("n2"), c.join("n3")
+        (c.infra / "cluster.toml").write_text(backups.settings(backups.local(c.dir / "disk")))
+        deploy_on(c, "n2", service())
+        write(c, "saved")
+        c.ctl("backup", "create", "shop/db")
+        store_snapshot(c, "save")
+        c.ctl("volume", "move", "shop/data", "n3", "--yes", timeout=150)
+        runs_on(c, "n3")
+        write(c, "moved")
+
+        n2.cut_power()
+        n3.cut_power()
+        restore_state(c)
+        wait_for(lambda: not recovery(c)["waits_for"] and len(recovery(c)["silent_nodes"]) == 2, 150, every=0.5, message="the plan is final")
+        c.ctl("backup", "restore", "--all", "--yes", timeout=180)
+        runs_on(c, "n1")
+
+        n3.start()
+        advice = wait_for(lambda: recovery_advice(c, "may be outdated"), 60, message="status reports the newer copy")
+        c.ctl(*advice[0].split(), "--yes")
+        runs_on(c, "n3")
+        assert read(c) == "moved"
+        assert [copy["expires"] for copy in inspect(c)["copies"] if copy["node"] == "n1"] == [None]
+
+        n2.start()
+        wait_for(lambda: n2.state() == "ready", 60, message="n2 has returned")
+        assert not recovery_advice(c, "may be outdated")
+
+        # The revert succeeds only if n2 has reported its copy.
+        c.ctl("volume", "revert", "shop/data", "1", "--yes")
+        runs_on(c, "n2")
+        assert read(c) == "saved"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
 @pytest.mark.parametrize("hook", [False, True], ids=["files", "restore-hook"])
 def test_the_restore_of_one_volume_does_not_start_a_service_without_its_undecided_one(hook):
     volumes = 'volumes = [{ source = "data", target = "/data", replicate = "1s" }, "files:/files"%s]\n' % (', "built:/built"' if hook else "")

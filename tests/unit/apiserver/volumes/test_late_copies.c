@@ -1,6 +1,7 @@
 /* Copies on nodes that return after a recovery. */
 #include "tests/unit/apiserver/volumes/recovery_world.h"
 
+#include "common/spec/spec.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/volumes/volume_late_copy.h"
@@ -256,6 +257,69 @@ static void test_a_revert_on_a_new_server_with_the_lost_name_does_not_hide_a_sta
   world_free(w);
 }
 
+static void test_a_copy_that_a_returned_one_replaces_does_not_expire(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  restore_on_n1(w);
+
+  put_node(w, "n2", true, "shop.data");
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, "n2", 1);
+  assert_int_equal(volume_copy(data(w), 2)->expires_ms, 0);
+
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, "n1", 0);
+  assert_true(volume_copy(data(w), 1)->expires_ms > 0);
+  world_free(w);
+}
+
+/* The service also gets the volume `files` on n3. n1 reports an old copy of it that was activated later, beside its copy of `data`. */
+static void link_volume_with_late_copy(struct world *w) {
+  const char *toml = "[[service]]\nname = 'db'\nimage = 'x'\nvolumes = ['data:/data', 'files:/files']\n";
+  AUTO(spec_faults_free) struct spec_faults faults = {0};
+  AUTO(spec_set_free) struct spec_set set = {0};
+  assert_int_equal(spec_parse_services("service.toml", toml, strlen(toml), "shop", &set, &faults), 0);
+  put_spec(w, 1, set.services[0]);
+
+  put_node(w, "n3", true, "shop.files");
+  put_volume(w, "files", "", "n3");
+
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  volume_add_copy(&edit, volume_edit_open(&edit, "shop", "files", ""), "n1", "-0-2-shop.files", MODEL__COPY_ROLE__COPY_OLD, "test");
+  volume_edit_end(&edit);
+  commit(w, txn);
+
+  AUTO_PB Model__FoundCopy *of_data = (void *)pb_clone(&api_cache_node_status(&w->api.cache, "n1")->storage->copies[0]->base);
+  put_node(w, "n1", true, "-0-2-shop.files");
+  report_activation(w, "n1", T0 + 6 * DAY);
+
+  Model__NodeStatus status = *api_cache_node_status(&w->api.cache, "n1");
+  Model__NodeVolumes storage = *status.storage;
+  Model__FoundCopy *copies[] = {storage.copies[0], of_data};
+  storage.copies = copies;
+  storage.n_copies = 2;
+  status.storage = &storage;
+  put(w, KEY_NODE_STATUS "n1", &status.base);
+}
+
+static void test_the_choice_of_a_copy_includes_the_late_copy_of_a_linked_volume(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  put_untracked_copy(w, "n1", "-1-2-shop.data");
+  date_after_release(w, 1);
+  assert_true(volume_awaits_choice(data(w)));
+  link_volume_with_late_copy(w);
+
+  struct err err;
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  assert_int_equal(volume_begin_revert(&edit, data(w), "revert-1", 2, &err), 0);
+  volume_edit_end(&edit);
+  commit(w, txn);
+
+  assert_int_equal(volume_get(&w->api.cache, "shop", "files", "", NULL)->operation->copy, 2);
+  world_free(w);
+}
+
 static void test_the_standby_of_a_kept_volume_is_not_late_after_a_move_or_restore(void **state) {
   (void)state;
   struct world *w = held(true);
@@ -461,6 +525,8 @@ int main(void) {
       cmocka_unit_test(test_an_older_copy_is_not_late_after_a_revert_to_the_lost_copy),
       cmocka_unit_test(test_only_a_newer_copy_is_late_after_a_revert_to_the_successor_or_its_standby),
       cmocka_unit_test(test_a_revert_on_a_new_server_with_the_lost_name_does_not_hide_a_standby),
+      cmocka_unit_test(test_a_copy_that_a_returned_one_replaces_does_not_expire),
+      cmocka_unit_test(test_the_choice_of_a_copy_includes_the_late_copy_of_a_linked_volume),
       cmocka_unit_test(test_the_standby_of_a_kept_volume_is_not_late_after_a_move_or_restore),
       cmocka_unit_test(test_a_move_does_not_hide_a_late_copy),
       cmocka_unit_test(test_a_copy_that_was_activated_after_the_recovery_is_not_late),
