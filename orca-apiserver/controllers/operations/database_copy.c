@@ -257,7 +257,7 @@ static void verify(const struct operation_round *round, const Model__Service *so
   struct err err;
   if (check_source_reachable(round, &err) < 0) {
     tasks_drop(round->tasks, round->operation); /* the lock must be checked after the wait */
-    AUTO_FREE char *reason = xasprintf("%s. Clients stay blocked for up to five minutes, or until the operation is canceled", err.msg);
+    AUTO_FREE char *reason = xasprintf("%s. Clients are unblocked when the operation times out or is canceled", err.msg);
     phase_wait(round, reason);
     return;
   }

@@ -165,7 +165,10 @@ const Model__VolumeCopy *volume_last_noted_copy(const struct api_cache *cache, c
 /* A revert to a returned copy adds its evidence, so that older copies are not reported when they return. */
 static void update_recovery(Model__VolumeRecovery *recovery, struct dated_copy dated) {
   if (supersedes(dated, PB_STR(recovery->node), recovery->used_ms)) {
-    api_set_text(&recovery->node, dated.source ? dated.source : dated.copy->node);
+    /* The notes of standby copies keep the earlier name of a renamed node. */
+    if (dated.source || !copy_was_on_node(dated.copy, dated.found, PB_STR(recovery->node)))
+      api_set_text(&recovery->node, dated.source ? dated.source : dated.copy->node);
+
     PB_SET(recovery, used_ms, dated.ms);
     PB_SET(recovery, lost, dated.source != NULL);
   } else if (dated.source) {

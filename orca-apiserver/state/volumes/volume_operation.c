@@ -198,13 +198,21 @@ static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord 
     volume_edit_event(edit, record, "warn", "volume.reverted", "was reverted to copy %u on %s by %s", op->copy, op->node, PB_STR(op->by));
 }
 
-/* A replaced copy that nobody could look at may have the newest data: it stays until somebody removes it. So does a copy that has diverged from
- * its replacement during a recovery. */
-static void replace_current(const struct volume_edit *edit, Model__VolumeRecord *record, uint32_t number, bool has_diverged) {
+/* After a recovery, an old copy without an expiry has writes that the active copy lacks, and vice versa. */
+static bool has_diverged_from(const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  if (!record->recovery || !copy || volume_is_placeholder(record))
+    return false;
+  return copy->role == MODEL__COPY_ROLE__COPY_OLD && !copy->expires_ms;
+}
+
+/* A replaced copy does not expire if it was unreachable or has diverged, because it may have the newest data. */
+static void replace_current(const struct volume_edit *edit, Model__VolumeRecord *record, uint32_t number) {
   const Model__VolumeCopy *current = volume_current(record);
   const Model__VolumeOperation *op = record->operation;
   bool expires =
       current && op->state_before == MODEL__VOLUME_STATE__VOLUME_READY && !node_is_gone(edit->cache, current->node) && !is_failover(record);
+  bool has_diverged = has_diverged_from(record, volume_copy(record, number));
+
   if (current && current->number != number && record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
     volume_drop_copy(record, current->number);
   else if (current && current->number != number)
@@ -252,13 +260,10 @@ static void switch_copies(struct volume_edit *edit, const struct volume_group *g
     Model__VolumeRecord *record = volume_edit_record(edit, group->records[i]);
     const Model__VolumeOperation *op = record->operation;
     uint32_t next = op->into ? op->into : op->copy;
-    const Model__VolumeCopy *activated = volume_copy(record, next);
-    bool has_diverged = activated && activated->unseen && activated->role == MODEL__COPY_ROLE__COPY_OLD;
-
     record_replacement(edit->cache, record, edit->now_ms);
     rollback_members_mark_copy(record, next);
     update_placeholder(record, next);
-    replace_current(edit, record, next, has_diverged);
+    replace_current(edit, record, next);
     if (op->saved)
       volume_set_replaced(edit, record, op->saved, op->id, true);
     if (op->undo)

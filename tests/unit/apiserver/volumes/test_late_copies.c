@@ -233,12 +233,14 @@ static void test_only_a_newer_copy_is_late_after_a_revert_to_the_successor_or_it
       }
 
       assert_int_equal(late_number(w), turn == 0 || standby_first ? copy : 0);
-      if (turn == 0)
-        switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, standby_first ? "n1" : "n4", copy);
+      if (turn > 0)
+        continue;
+
+      switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, standby_first ? "n1" : "n4", copy);
+      put_node(w, "n2", true, "shop.data");
+      assert_int_equal(late_number(w), 0);
     }
 
-    put_node(w, "n2", true, "shop.data");
-    assert_int_not_equal(late_number(w), 1);
     world_free(w);
   }
 }
@@ -266,8 +268,11 @@ static void test_a_copy_that_a_returned_one_replaces_does_not_expire(void **stat
   switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, "n2", 1);
   assert_int_equal(volume_copy(data(w), 2)->expires_ms, 0);
 
-  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, "n1", 0);
-  assert_true(volume_copy(data(w), 1)->expires_ms > 0);
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, "n1", 2);
+  assert_int_equal(volume_copy(data(w), 1)->expires_ms, 0);
+
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, "n2", 0);
+  assert_true(volume_copy(data(w), 2)->expires_ms > 0);
   world_free(w);
 }
 
