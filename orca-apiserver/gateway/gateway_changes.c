@@ -162,7 +162,7 @@ static void volume_changed(struct gateway *g, const Model__VolumeRecord *old, co
   if (now)
     volume_each_task(&g->api->cache, now, mark_volume_task, g);
   for (size_t i = 0; now && i < now->n_copies; i++)
-    if (image_volume_is_anonymous(PB_STR(now->copies[i]->name)))
+    if (image_volume_is_anonymous(PB_STR(now->copies[i]->name)) || volume_copy_is_noted(now, now->copies[i]))
       gw_peers_mark_volume_tasks(&g->peers, PB_STR(now->copies[i]->node));
   if (any)
     mark_volume_users(g, volume_instances(&g->api->cache, any), PB_STR(any->name));

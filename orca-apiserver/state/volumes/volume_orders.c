@@ -367,6 +367,10 @@ static Model__CopyNote note_of(const Model__VolumeRecord *record, const Model__V
   return note;
 }
 
+bool volume_copy_is_noted(const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  return note_of(record, copy).has_ms;
+}
+
 static void collect_notes(struct collected *c, const Model__VolumeRecord *record) {
   for (size_t i = 0; i < record->n_copies; i++) {
     const Model__VolumeCopy *copy = record->copies[i];

@@ -12,6 +12,8 @@ void volume_bindings(const struct api_cache *cache, const Model__Instance *insta
 /* Called for each task of a record. The task is borrowed. */
 typedef void volume_task_fn(void *arg, const char *node, const Node__VolumeTask *task);
 void volume_each_task(const struct api_cache *cache, const Model__VolumeRecord *record, volume_task_fn *each, void *arg);
+/* Returns whether the tasks of the copy's node include a note for it. */
+bool volume_copy_is_noted(const Model__VolumeRecord *record, const Model__VolumeCopy *copy);
 /* All tasks of a node. The caller frees them with pb_free(). */
 Node__VolumeTasks *volume_tasks_of_node(const struct api_cache *cache, const char *node);
 

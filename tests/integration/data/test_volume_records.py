@@ -393,6 +393,10 @@ def test_a_recovery_stops_an_instance_that_missed_the_replacement_of_its_volume(
         expect_newer_data_after_first_advice(c)
 
 
+def last_note_ms(node):
+    return max(note["ms"] for note in json.loads((node.run / "state/agent/copy-notes.json").read_text()).values())
+
+
 def docker_name(c, role):
     return next(copy["docker_name"] for copy in inspect(c)["copies"] if copy["role"] == role)
 
@@ -546,6 +550,9 @@ def test_status_does_not_recommend_the_source_of_a_move_after_a_revert_to_its_ta
         c.ctl("volume", "revert", "shop/data", "1", "--yes")
         runs_on(c, "n2")
         assert read(c) == "saved"
+
+        # The next recovery needs this note, although the revert gave n2 no task.
+        wait_for(lambda: last_note_ms(n2) > last_note_ms(n3), 30, message="n2 has noted the activation")
 
 
 @pytest.mark.long
