@@ -165,10 +165,9 @@ const Model__VolumeCopy *volume_last_noted_copy(const struct api_cache *cache, c
 /* A revert to a returned copy adds its evidence, so that older copies are not reported when they return. */
 static void update_recovery(Model__VolumeRecovery *recovery, struct dated_copy dated) {
   if (supersedes(dated, PB_STR(recovery->node), recovery->used_ms)) {
-    /* The notes of standby copies keep the earlier name of a renamed node. */
-    if (dated.source || !copy_was_on_node(dated.copy, dated.found, PB_STR(recovery->node)))
-      api_set_text(&recovery->node, dated.source ? dated.source : dated.copy->node);
-
+    /* Notes keep the name that a renamed node had at the time. */
+    const Model__CopyNote *note = dated.found->note;
+    api_set_text(&recovery->node, note ? PB_STR(note->source) : dated.copy->node);
     PB_SET(recovery, used_ms, dated.ms);
     PB_SET(recovery, lost, dated.source != NULL);
   } else if (dated.source) {

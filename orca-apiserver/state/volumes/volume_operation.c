@@ -198,7 +198,7 @@ static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord 
     volume_edit_event(edit, record, "warn", "volume.reverted", "was reverted to copy %u on %s by %s", op->copy, op->node, PB_STR(op->by));
 }
 
-/* After a recovery, an old copy without an expiry has writes that the active copy lacks, and vice versa. */
+/* After a recovery, an old copy without an expiry may have writes that the active copy lacks, and vice versa. */
 static bool has_diverged_from(const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
   if (!record->recovery || !copy || volume_is_placeholder(record))
     return false;
