@@ -156,6 +156,7 @@ int backup_restore_begin(struct volume_edit *edit, Model__Backup *b, struct err 
                 !volume_definition(edit->cache, b->project, to);
   request.slot = *to ? "" : backup_restore_slot(edit->cache, b);
   request.count = count;
+  request.backup_ms = b->requested_ms;
   request.by_recovery = use->n_lost_volumes > 0;
   request.awaits_restore = volume_awaits_restore;
   request.node = beside && backup_node_may_read(edit->cache, b, PB_STR(b->node)) ? b->node : PB_STR(use->node);

@@ -5,7 +5,6 @@
 #include <sys/param.h>
 
 #include "common/bus/pb.h"
-#include "orca-apiserver/state/backups/backup_state.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
 
 /* A copy with its last activation or complete sync. */
@@ -177,11 +176,10 @@ static void update_recovery(Model__VolumeRecovery *recovery, struct dated_copy d
   }
 }
 
-static int64_t chosen_data_ms(const struct api_cache *cache, const Model__VolumeRecord *record, struct dated_copy dated) {
+static int64_t chosen_data_ms(const Model__VolumeRecord *record, struct dated_copy dated) {
   const Model__VolumeOperation *operation = record->operation;
-  const Model__Backup *backup = *PB_STR(operation->backup) ? backup_by_id(cache, operation->backup, NULL) : NULL;
-  if (backup)
-    return backup->requested_ms;
+  if (operation->backup_ms)
+    return operation->backup_ms;
   if (dated.source)
     return dated.ms;
   return MAX(volume_copy(record, operation->copy)->since_ms, dated.ms);
@@ -195,7 +193,7 @@ void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecor
   const Model__VolumeCopy *copy = volume_copy(record, record->operation->copy);
   assert(copy);
   struct dated_copy dated = date_old_copy(cache, record, copy);
-  PB_SET(recovery, chosen_ms, chosen_data_ms(cache, record, dated));
+  PB_SET(recovery, chosen_ms, chosen_data_ms(record, dated));
 
   if (dated.copy && dated.ms < recovery->ms)
     update_recovery(recovery, dated);

@@ -279,6 +279,7 @@ int volume_begin_restore(struct volume_edit *edit, const struct volume_restore *
 
   Model__VolumeOperation shared = operation_of(request->id, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, node);
   shared.backup = PB_BORROW(request->backup);
+  PB_SET(&shared, backup_ms, request->backup_ms);
   shared.has_by_recovery = shared.by_recovery = request->by_recovery;
   shared.loader = *request->loader ? PB_BORROW(request->loader) : NULL;
   for (size_t i = 0; i < links.count; i++)

@@ -15,6 +15,7 @@ void volume_join_filled(const struct volume_edit *edit, Model__VolumeRecord *rec
 struct volume_restore {
   const char *id; /* of the operation; never used before */
   const char *backup;
+  int64_t backup_ms; /* see VolumeOperation */
   const char *project, *slot;
   const char *const *names; /* the volumes that get the backup's content; those that don't exist are created */
   size_t count;

@@ -14,9 +14,9 @@ static uint32_t late_number(const struct world *w) {
 }
 
 /* Runs an operation on day 11 that activates the copy, or a new one on the node if `copy` is 0. */
-static void run_operation(struct world *w, Model__VolumeWork work, const char *node, uint32_t copy, bool by_recovery, const char *backup) {
+static void run_operation(struct world *w, Model__VolumeWork work, const char *node, uint32_t copy, bool by_recovery, int64_t backup_ms) {
   Model__VolumeOperation shared = MODEL__VOLUME_OPERATION__INIT;
-  shared.backup = TEXT(backup);
+  PB_SET(&shared, backup_ms, backup_ms);
   PB_SET(&shared, by_recovery, by_recovery);
   shared.id = TEXT("switch");
   shared.node = TEXT(node);
@@ -44,15 +44,12 @@ static void run_operation(struct world *w, Model__VolumeWork work, const char *n
 }
 
 static void switch_to(struct world *w, Model__VolumeWork work, const char *node, uint32_t copy) {
-  run_operation(w, work, node, copy, false, NULL);
+  run_operation(w, work, node, copy, false, 0);
 }
 
 static void restore_on_n3(struct world *w, uint64_t number) {
-  char id[BACKUP_ID_MAX];
-  backup_id(backup_number(w, number), id);
-
   date_after_release(w, 1);
-  run_operation(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n3", 0, false, id);
+  run_operation(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n3", 0, false, backup_number(w, number)->requested_ms);
 }
 
 static void restore_on_n1(struct world *w) {
@@ -385,7 +382,7 @@ static void test_only_the_users_choice_dismisses_a_copy_and_only_if_it_was_reach
     PB_SET(&status, since_ms, cases[i].returned_ms);
     put(w, KEY_NODE_STATUS "n2", &status.base);
 
-    run_operation(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0, cases[i].by_recovery, NULL);
+    run_operation(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0, cases[i].by_recovery, 0);
     assert_int_equal(late_number(w), cases[i].late);
     world_free(w);
   }
