@@ -81,7 +81,7 @@ static const Model__Backup *best_alternative(const struct api_cache *cache, cons
       continue;
 
     bool fits = recovery_can_replace(cache, other, backup, backup->volumes, backup->n_volumes);
-    if (fits && !discarded_by(cache, backup, other->ended_ms) && recovery_prefers(cache, other, best))
+    if (fits && !discarded_by(cache, backup, other->ended_ms) && backup_is_preferred(cache, other, best))
       best = other;
   }
   return best;

@@ -35,7 +35,7 @@ static const Model__Backup *best_backup(const struct api_cache *cache, const Mod
   const Model__Backup *best = planned;
 
   for (const Model__Backup *backup; (backup = api_next(&all));)
-    if (recovery_can_replace(cache, backup, planned, step->items, step->n_items) && recovery_prefers(cache, backup, best))
+    if (recovery_can_replace(cache, backup, planned, step->items, step->n_items) && backup_is_preferred(cache, backup, best))
       best = backup;
   return best;
 }
@@ -56,7 +56,7 @@ static const Model__Backup *best_in_other_target(const struct api_cache *cache, 
     for (size_t i = 0; i < backup->n_copies; i++)
       elsewhere |= backup_copy_is_usable(backup->copies[i]) && !is_in_target(failed, PB_STR(backup->copies[i]->target));
 
-    if (elsewhere && recovery_can_replace(cache, backup, failed, step->items, step->n_items) && recovery_prefers(cache, backup, best))
+    if (elsewhere && recovery_can_replace(cache, backup, failed, step->items, step->n_items) && backup_is_preferred(cache, backup, best))
       best = backup;
   }
   return best;

@@ -148,7 +148,7 @@ static void choose_backups(const struct api_cache *cache, struct recovery_plan *
     for (size_t i = 0; !backup_is_cluster(b) && backup_is_restorable(b) && i < b->n_volumes; i++) {
       struct recovery_volume *v = find(plan, b->project, b->volumes[i], backup_restore_slot(cache, b));
       v = v ? v : add_unrecorded(cache, plan, b, b->volumes[i]);
-      if (!v || v->action == RECOVERY_KEEP || recovery_unsaved_host_path(cache, v->record) || !recovery_prefers(cache, b, v->backup))
+      if (!v || v->action == RECOVERY_KEEP || recovery_unsaved_host_path(cache, v->record) || !backup_is_preferred(cache, b, v->backup))
         continue;
       bool own = (*v->slot && !volume_slot_member(cache, v->project, v->name, v->slot)) ||
                  service_replicas_mode(api_cache_service(cache, b->project, b->service, NULL)) == MODEL__REPLICAS_MODE__REPLICAS_PER_NODE;
@@ -217,7 +217,7 @@ static void choose_dumps(const struct api_cache *cache, const struct recovery_pl
   struct api_records all = api_records(cache, API_BACKUPS);
   for (const Model__Backup *b; (b = api_next(&all));) {
     AUTO_FREE char *key = xasprintf("%s/%s@%s", b->project, b->service, backup_restore_slot(cache, b));
-    if (backup_is_restorable(b) && recovery_prefers(cache, b, api_smap_get(&best, key)))
+    if (backup_is_restorable(b) && backup_is_preferred(cache, b, api_smap_get(&best, key)))
       *api_smap_slot(&best, key) = PB_BORROW(b);
   }
 

@@ -14,7 +14,7 @@
 #include "orca-apiserver/state/backups/pending_restores.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
-#include "orca-apiserver/state/volumes/volume_requests.h"
+#include "orca-apiserver/state/volumes/volume_restore.h"
 #include "common/spec/engines/backup_rules.h"
 
 #define ATTEMPTS_MAX 4u

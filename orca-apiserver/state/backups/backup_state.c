@@ -179,7 +179,7 @@ bool backup_is_live_copy(const struct api_cache *cache, const Model__Backup *bac
 }
 
 /* A backup in which something is missing is the last resort. */
-bool recovery_prefers(const struct api_cache *cache, const Model__Backup *b, const Model__Backup *than) {
+bool backup_is_preferred(const struct api_cache *cache, const Model__Backup *b, const Model__Backup *than) {
   if (!than)
     return true;
 

@@ -74,7 +74,7 @@ int64_t backup_proof_due_ms(const struct api_cache *cache, const char *project, 
 /* Returns whether files were read while in use: in an inconsistent backup, or by a release without snapshots for a service without a dump. */
 bool backup_is_live_copy(const struct api_cache *cache, const Model__Backup *backup);
 /* Returns whether a recovery restores `backup` rather than `than`, which may be NULL. */
-bool recovery_prefers(const struct api_cache *cache, const Model__Backup *backup, const Model__Backup *than);
+bool backup_is_preferred(const struct api_cache *cache, const Model__Backup *backup, const Model__Backup *than);
 /* Returns whether the backup is of a deleted volume that had the same name. */
 bool backup_predates_volume(const struct api_cache *cache, const Model__Backup *backup, const Model__VolumeRecord *volume);
 

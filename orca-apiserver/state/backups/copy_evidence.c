@@ -103,7 +103,7 @@ const Model__Backup *volume_preferred_backup(const struct api_cache *cache, cons
   const Model__Backup *best = NULL;
 
   for (const Model__Backup *b; (b = api_next(&all));)
-    if (can_restore(cache, b, record) && recovery_prefers(cache, b, best))
+    if (can_restore(cache, b, record) && backup_is_preferred(cache, b, best))
       best = b;
   return best;
 }

@@ -31,7 +31,7 @@ const Model__CopyNote *node_last_complete_sync(const struct api_cache *cache, co
 int64_t volume_last_note_ms(const struct api_cache *cache, const Model__VolumeRecord *record);               /* 0: there is none */
 const Model__Backup *volume_newest_backup(const struct api_cache *cache, const Model__VolumeRecord *record); /* that can be restored, or NULL */
 
-/* Returns the volume's best backup by recovery_prefers(), or NULL. It may be older than the newest backup. */
+/* Returns the volume's best backup by backup_is_preferred(), or NULL. It may be older than the newest backup. */
 const Model__Backup *volume_preferred_backup(const struct api_cache *cache, const Model__VolumeRecord *record);
 
 /* A backup or a note shows which node had the active copy at that time. */

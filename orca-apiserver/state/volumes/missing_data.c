@@ -13,6 +13,18 @@ bool copy_is_recovery_option(const struct api_cache *cache, const Model__VolumeC
   return copy->role == MODEL__COPY_ROLE__COPY_OLD && !copy_is_placeholder(copy) && node_can_work(cache, PB_STR(copy->node));
 }
 
+const Model__VolumeCopy *volume_best_option(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node) {
+  const Model__VolumeCopy *best = NULL;
+
+  for (size_t i = 0; i < record->n_copies; i++) {
+    const Model__VolumeCopy *copy = record->copies[i];
+    bool is_option = copy_is_recovery_option(cache, copy) && (!node || strcmp(copy->node, node) == 0);
+    if (is_option && (!best || volume_old_copy_rank(copy) > volume_old_copy_rank(best)))
+      best = copy;
+  }
+  return best;
+}
+
 bool volume_is_placeholder(const Model__VolumeRecord *record) {
   return copy_is_placeholder(volume_current(record));
 }

@@ -23,8 +23,8 @@ static bool is_after_chosen_data(const Model__VolumeRecovery *recovery, int64_t 
   return recovery->chosen_ms && ms > MAX(recovery->chosen_ms, recovery->discarded_ms) && ms < recovery->ms;
 }
 
-/* Returns whether the restored state records a move or failover from the copy, after the data that replaced the lost copy.
- * has_data_after_backup() applies the same rule to reachable copies during the hold. */
+/* Returns whether the restored state shows that the copy was still active after the time of the chosen data. It was then the source of a move or
+ * failover. has_data_after_backup() applies this rule to the copies that are reachable during the hold. */
 static bool was_active_after_chosen_data(const Model__VolumeRecovery *recovery, const Model__VolumeCopy *copy) {
   return copy->doubt == MODEL__COPY_DOUBT__DOUBT_NONE && !copy_is_placeholder(copy) && is_after_chosen_data(recovery, copy->since_ms);
 }

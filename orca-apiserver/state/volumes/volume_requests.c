@@ -6,293 +6,23 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "common/mutant.h"
-#include "common/spec/spec_table.h"
 #include "orca-apiserver/state/members.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
+#include "orca-apiserver/state/volumes/volume_checks.h"
+#include "orca-apiserver/state/volumes/volume_join.h"
 #include "orca-apiserver/state/volumes/volume_late_copy.h"
 #include "orca-apiserver/state/volumes/volume_links.h"
 #include "orca-apiserver/state/volumes/volume_standby.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
-#define VOLUME_ORIGIN_EMPTY "began empty" /* VolumeCopy.origin after a reset */
 #define STORAGE(name) MODEL__VOLUME_STORAGE__STORAGE_##name
 #define FILL(name) MODEL__VOLUME_FILL__FILL_##name
-
-/* ---- checks ---- */
-
-static int check_cluster(const struct api_cache *cache, struct err *err) {
-  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
-  if (cluster_is_held(cache))
-    return err_set(err, ERR_CONFLICT, "the restored cluster is on hold: run `orcactl backup restore --all` to continue");
-  return state && state->recorded_ms ? 0 : err_set(err, ERR_UNAVAILABLE, "volume discovery is in progress: try again");
-}
-
-/* A backup on a node that is gone holds nothing: it would keep people from the way back. */
-static int check_free(const struct api_cache *cache, const Model__VolumeRecord *record, struct err *err) {
-  char why[VOLUME_TEXT];
-  if (!record || !volume_exists(record))
-    return 0;
-  if (volume_replacement(record) || record->state == MODEL__VOLUME_STATE__VOLUME_FILLING) {
-    volume_why_not_ready(record, why);
-    return err_set(err, ERR_CONFLICT, "%s: wait for it to finish", why);
-  }
-  if (record->operation && !node_is_gone(cache, record->operation->node))
-    return volume_busy_with_reader(record, err);
-  return 0;
-}
-
-/* A finished run's instance is kept for a few seconds, for readers of its log. */
-static bool is_active_job(const struct api_cache *cache, const Model__Instance *instance) {
-  if (!instance->job || node_is_gone(cache, instance->node))
-    return false;
-
-  const Model__InstanceStatus *status = api_cache_instance_status(cache, instance);
-  return !status || status->phase != MODEL__PHASE__PHASE_EXITED;
-}
-
-static int check_unused(const struct api_cache *cache, const Model__VolumeRecord *record, bool jobs_only, struct err *err) {
-  struct api_records all = volume_instances(cache, record);
-  for (const Model__Instance *instance; (instance = next_volume_instance(cache, record, &all));) {
-    if (jobs_only && job_awaits_data(cache, instance)) /* it starts after the operation */
-      continue;
-    if (is_active_job(cache, instance))
-      return err_set(err, ERR_CONFLICT, "job %s/%s is using volume %s: wait for it to finish", instance->project, instance->service, record->name);
-    if (instance->job || jobs_only)
-      continue;
-
-    if (instance->desired == MODEL__DESIRED__DESIRED_RUN)
-      return err_set(err, ERR_CONFLICT, "%s/%s uses the volume %s: stop it first", instance->project, instance->service, record->name);
-    if (instance_check_reachable(cache, instance, err) < 0)
-      return -1;
-    return err_set(err, ERR_CONFLICT, "%s/%s uses the volume %s, and is still stopping: retry in a moment", instance->project, instance->service,
-                   record->name);
-  }
-  return 0;
-}
-
-/* A restore or revert empties the host path. */
-static int check_no_backup_target(const struct api_cache *cache, const char *project, const char *name, struct err *err) {
-  const char *path = volume_host_path(cache, project, name);
-  const Model__BackupPolicy *policy = api_settings(cache)->backup;
-
-  for (size_t i = 0; path && policy && i < policy->n_targets; i++)
-    if (spec_path_below(PB_STR(policy->targets[i]->path), path))
-      return err_set(err, ERR_UNPROCESSABLE, "%.150s contains a backup target, which would be deleted: move %.150s elsewhere first", path,
-                     policy->targets[i]->path);
-  return 0;
-}
-
-int volume_check_host_path(const struct api_cache *cache, const Model__VolumeRecord *record, struct err *err) {
-  if (record->storage != STORAGE(HOST_PATH))
-    return 0;
-  if (!volume_host_path(cache, record->project, record->name))
-    return err_set(err, ERR_UNPROCESSABLE, "no service mounts the host path %s: deploy the service first", record->name);
-
-  return check_no_backup_target(cache, record->project, record->name, err);
-}
-
-/* ---- adding a volume to an operation ---- */
-
-static Model__VolumeOperation operation_of(const char *id, Model__VolumeWork work, const char *node) {
-  Model__VolumeOperation op = MODEL__VOLUME_OPERATION__INIT;
-  op.id = PB_BORROW(id);
-  op.node = PB_BORROW(node);
-  PB_SET(&op, work, work);
-  return op;
-}
-
-/* A move to the standby copy's node fills the spare copy, which has most of the files already. */
-static uint32_t add_new_copy(const struct volume_edit *edit, Model__VolumeRecord *record, const char *origin) {
-  Model__VolumeCopy *spare = PB_BORROW(volume_spare(record));
-  if (spare && record->operation->fill == FILL(TRANSFER) && strcmp(PB_STR(spare->node), record->operation->node) == 0) {
-    volume_set_role(edit, record, spare->number, MODEL__COPY_ROLE__COPY_NEW, false);
-    api_set_text(&spare->origin, origin);
-    return spare->number;
-  }
-  return volume_add_copy(edit, record, record->operation->node, NULL, MODEL__COPY_ROLE__COPY_NEW, origin)->number;
-}
-
-/* The storage of a driver is changed in place, after its content was saved. */
-static void add_write_back(const struct volume_edit *edit, Model__VolumeRecord *record) {
-  Model__VolumeOperation *op = record->operation;
-  const Model__VolumeCopy *current = volume_current(record);
-  if (record->storage == STORAGE(DOCKER))
-    return;
-  bool here = current && (record->storage == STORAGE(SHARED) || strcmp(PB_STR(current->node), op->node) == 0);
-  const char *node = record->storage == STORAGE(SHARED) ? "" : op->node;
-  PB_SET(op, into, here ? current->number : volume_add_copy(edit, record, node, NULL, MODEL__COPY_ROLE__COPY_NEW, "created")->number);
-  Model__VolumeCopy *saved = volume_add_copy(edit, record, op->node, NULL, MODEL__COPY_ROLE__COPY_NEW, "the replaced content");
-  PB_SET(saved, content_only, true);
-  PB_SET(op, saved, saved->number);
-}
-
-void volume_join_filled(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeOperation *shared, Model__VolumeFill fill,
-                        const char *origin) {
-  Model__VolumeOperation *op = volume_operation_join(edit, record, shared);
-  PB_SET(op, fill, fill);
-  PB_SET(op, copy, add_new_copy(edit, record, origin));
-  add_write_back(edit, record);
-}
-
-/* Nothing is emptied: a path of the host, or the storage of a driver, is taken as the node has it. */
-static void join_empty(const struct volume_edit *edit, Model__VolumeRecord *record, const Model__VolumeOperation *shared, const char *origin) {
-  Model__VolumeOperation *op = volume_operation_join(edit, record, shared);
-  const char *node = record->storage == STORAGE(SHARED) ? "" : op->node;
-  PB_SET(op, fill, record->storage == STORAGE(DOCKER) ? FILL(EMPTY) : FILL(NONE));
-  PB_SET(op, copy, volume_add_copy(edit, record, node, NULL, MODEL__COPY_ROLE__COPY_NEW, origin)->number);
-}
-
-/* ---- restore ---- */
-
-static bool is_named(const struct volume_restore *request, const char *name) {
-  for (size_t i = 0; i < request->count; i++)
-    if (strcmp(request->names[i], name) == 0)
-      return true;
-  return false;
-}
-
-static bool is_emptied(const struct volume_restore *request, const char *name) {
-  return request->emptied && strcmp(request->emptied, name) == 0;
-}
-
-/* What the loader has besides the restored volumes is changed by its hook, so it gets copies of these too. */
-static bool is_loaders(const struct api_cache *cache, const struct volume_restore *request, const char *name) {
-  return *request->loader && api_spec_volume(api_service_spec(cache, api_cache_service(cache, request->project, request->loader, NULL)), name);
-}
-
-static bool is_unloaded(const struct volume_restore *request, const char *name) {
-  for (size_t i = 0; i < request->unloaded_count; i++)
-    if (strcmp(request->unloaded[i], name) == 0)
-      return !is_named(request, name);
-  return false;
-}
-
-/* Returns the copy that `status` lists first for a volume that awaits a choice, or NULL. */
-static const Model__VolumeCopy *best_option(const struct api_cache *cache, const Model__VolumeRecord *record) {
-  const Model__VolumeCopy *best = NULL;
-
-  for (size_t i = 0; volume_awaits_choice(record) && i < record->n_copies; i++) {
-    const Model__VolumeCopy *copy = record->copies[i];
-    if (copy_is_recovery_option(cache, copy) && (!best || volume_old_copy_rank(copy) > volume_old_copy_rank(best)))
-      best = copy;
-  }
-  return best;
-}
-
-/* A restore_hook may fill any volume of its service. The user has chosen that for one with a copy only if no other volume awaits a choice. */
-static bool is_filled_by_hook(const struct api_cache *cache, const struct volume_restore *request, const struct volume_links *links, size_t at) {
-  if (request->emptied || request->skipped || !is_loaders(cache, request, links->volumes[at].name))
-    return false;
-
-  size_t choices = 0;
-  for (size_t i = 0; i < links->count; i++)
-    choices += volume_awaits_choice(links->volumes[i].record);
-  return choices == 1 || !best_option(cache, links->volumes[at].record);
-}
-
-static bool gets_dump(const struct volume_restore *request, const char *name) {
-  return is_emptied(request, name) || strcmp(PB_STR(request->skipped), name) == 0;
-}
-
-/* Returns whether the linked volume needs a separate restore after this request. */
-static bool stays_unrestored(const struct api_cache *cache, const struct volume_restore *request, const struct volume_links *links, size_t at) {
-  const struct linked_volume *v = &links->volumes[at];
-  if (!volume_exists(v->record) || is_named(request, v->name) || gets_dump(request, v->name))
-    return false;
-  if (volume_awaits_choice(v->record))
-    return !is_filled_by_hook(cache, request, links, at);
-  if (volume_is_placeholder(v->record) || is_unloaded(request, v->name))
-    return true;
-
-  return !volume_is_reachable(cache, v->record) && request->awaits_restore && request->awaits_restore(cache, v->record);
-}
-
-static Model__VolumeRecord *open_or_create(struct volume_edit *edit, const struct volume_links *links, size_t at) {
-  Model__VolumeRecord *record = volume_edit_open(edit, links->project, links->volumes[at].name, links->volumes[at].slot);
-  if (!volume_exists(record))
-    volume_create(edit, record, links->volumes[at].storage, MODEL__VOLUME_STATE__VOLUME_REMOVED);
-  return record;
-}
-
-static int join_restore(struct volume_edit *edit, const struct volume_restore *request, const struct volume_links *links, size_t at,
-                        const Model__VolumeOperation *shared, struct err *err) {
-  char origin[200];
-  const struct linked_volume *v = &links->volumes[at];
-  bool named = is_named(request, v->name), loaders = is_loaders(edit->cache, request, v->name), exists = volume_exists(v->record);
-  bool unloaded = is_unloaded(request, v->name);
-  if (!named && !loaders && !unloaded && (!exists || volume_is_reachable(edit->cache, v->record)))
-    return 0;
-  if (check_free(edit->cache, v->record, err) < 0 || (exists && check_unused(edit->cache, v->record, request->stop, err) < 0))
-    return -1;
-  if (named && v->storage == STORAGE(HOST_PATH) && !volume_host_path(edit->cache, links->project, v->name))
-    return err_set(err, ERR_UNPROCESSABLE, "no service mounts the host path %s: deploy the service first, or use `--volume %s --to VOLUME`", v->name,
-                   v->name);
-  if (named && v->storage == STORAGE(HOST_PATH) && check_no_backup_target(edit->cache, links->project, v->name, err) < 0)
-    return -1;
-
-  if (unloaded)
-    PB_SET(open_or_create(edit, links, at), undecided, true);
-
-  bool unrestored = stays_unrestored(edit->cache, request, links, at);
-  snprintf(origin, sizeof origin, "backup %s", request->backup);
-  if (unrestored)
-    snprintf(origin, sizeof origin, "%s", VOLUME_ORIGIN_PLACEHOLDER);
-
-  if (named)
-    volume_join_filled(edit, open_or_create(edit, links, at), shared, FILL(BACKUP), origin);
-  else if (exists && volume_is_reachable(edit->cache, v->record))
-    volume_join_filled(edit, open_or_create(edit, links, at), shared, is_emptied(request, v->name) ? FILL(EMPTY) : FILL(CLONE), origin);
-  else if (v->storage != STORAGE(DOCKER) && loaders)
-    return err_set(err, ERR_CONFLICT,
-                   "volume %s/%s uses a driver and does not exist yet: run `orcactl volume reset %s/%s` or deploy the service first", links->project,
-                   v->name, links->project, v->name);
-  else
-    join_empty(edit, open_or_create(edit, links, at), shared, unrestored || gets_dump(request, v->name) ? origin : VOLUME_ORIGIN_EMPTY);
-  return 0;
-}
-
-/* Returns the node of the copy that the user will probably choose for a linked volume, or "". A revert needs all volumes on that node. */
-static const char *node_of_choice(const struct api_cache *cache, const struct volume_links *links) {
-  const Model__VolumeCopy *best = NULL;
-
-  for (size_t i = 0; i < links->count; i++) {
-    const Model__VolumeCopy *copy = links->volumes[i].replaced ? NULL : best_option(cache, links->volumes[i].record);
-    if (copy && (!best || volume_old_copy_rank(copy) > volume_old_copy_rank(best)))
-      best = copy;
-  }
-  return best ? best->node : "";
-}
-
-int volume_begin_restore(struct volume_edit *edit, const struct volume_restore *request, struct err *err) {
-  struct volume_links links;
-  char node[64];
-  if (check_cluster(edit->cache, err) < 0 ||
-      volume_links_find(edit->cache, request->project, PB_STR(request->slot), request->names, request->count, &links, err) < 0)
-    return -1;
-  for (size_t i = 0; i < links.count; i++)
-    links.volumes[i].replaced = is_named(request, links.volumes[i].name) || is_emptied(request, links.volumes[i].name);
-
-  const char *preferred = *request->node ? "" : node_of_choice(edit->cache, &links);
-  bool is_placed = *preferred && volume_links_choose_node(edit->cache, &links, preferred, node, err) == 0;
-  if (!is_placed && volume_links_choose_node(edit->cache, &links, request->node, node, err) < 0)
-    return -1;
-
-  Model__VolumeOperation shared = operation_of(request->id, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, node);
-  shared.backup = PB_BORROW(request->backup);
-  PB_SET(&shared, backup_ms, request->backup_ms);
-  shared.has_by_recovery = shared.by_recovery = request->by_recovery;
-  shared.loader = *request->loader ? PB_BORROW(request->loader) : NULL;
-  for (size_t i = 0; i < links.count; i++)
-    if (join_restore(edit, request, &links, i, &shared, err) < 0)
-      return -1;
-  return 0;
-}
 
 /* ---- move ---- */
 
 static int find_links(const struct api_cache *cache, const Model__VolumeRecord *record, struct volume_links *links, struct err *err) {
   const char *name = record->name;
-  if (check_cluster(cache, err) < 0 || check_free(cache, record, err) < 0)
+  if (volume_check_cluster(cache, err) < 0 || volume_check_free(cache, record, err) < 0)
     return -1;
   return volume_links_find(cache, record->project, PB_STR(record->slot), &name, 1, links, err);
 }
@@ -300,7 +30,7 @@ static int find_links(const struct api_cache *cache, const Model__VolumeRecord *
 static int check_movable(const struct api_cache *cache, const Model__VolumeRecord *record, const char *to, struct err *err) {
   char why[VOLUME_TEXT];
   const char *from = volume_home(record);
-  if (check_free(cache, record, err) < 0 || check_unused(cache, record, true, err) < 0)
+  if (volume_check_free(cache, record, err) < 0 || volume_check_unused(cache, record, true, err) < 0)
     return -1;
   if (record->storage == STORAGE(HOST_PATH))
     return err_set(err, ERR_UNPROCESSABLE, "%s is a bind mount and cannot be moved: copy it to %s manually, and set `shared = true` on the mount",
@@ -343,7 +73,7 @@ int volume_begin_move(struct volume_edit *edit, const Model__VolumeRecord *recor
     return err_set(err, ERR_UNPROCESSABLE, "%s is shared by all nodes: there is nothing to move", record->name);
   if (volume_links_check_node(edit->cache, &links, node, err) < 0 || check_other_members(edit->cache, record, err) < 0)
     return -1;
-  const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, node);
+  const Model__VolumeOperation shared = volume_operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, node);
   for (size_t i = 0; i < links.count; i++) {
     const Model__VolumeRecord *linked = links.volumes[i].record;
     if (!volume_exists(linked) || linked->storage == STORAGE(SHARED) || (strcmp(volume_home(linked), node) == 0 && !MUTANT(MOVE_EMPTIES)))
@@ -371,7 +101,7 @@ static bool has_usable_data(const struct api_cache *cache, const Model__VolumeRe
 int volume_begin_reset(struct volume_edit *edit, const Model__VolumeRecord *record, const char *id, const char *node, struct err *err) {
   struct volume_links links;
   char chosen[64];
-  if (find_links(edit->cache, record, &links, err) < 0 || check_unused(edit->cache, record, true, err) < 0)
+  if (find_links(edit->cache, record, &links, err) < 0 || volume_check_unused(edit->cache, record, true, err) < 0)
     return -1;
   bool elsewhere = record->storage != STORAGE(SHARED) && *node && strcmp(node, volume_home(record)) != 0;
   if (record->storage != STORAGE(DOCKER) && has_usable_data(edit->cache, record) && !elsewhere)
@@ -379,8 +109,8 @@ int volume_begin_reset(struct volume_edit *edit, const Model__VolumeRecord *reco
   links.volumes[0].replaced = true;
   if (volume_links_choose_node(edit->cache, &links, node, chosen, err) < 0)
     return -1;
-  const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, chosen);
-  join_empty(edit, volume_edit_record(edit, record), &shared, VOLUME_ORIGIN_EMPTY);
+  const Model__VolumeOperation shared = volume_operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, chosen);
+  volume_join_empty(edit, volume_edit_record(edit, record), &shared, VOLUME_ORIGIN_EMPTY);
   return 0;
 }
 
@@ -392,9 +122,9 @@ static int join_member_reset(struct volume_edit *edit, const Model__VolumeRecord
   if (stays && record->storage != STORAGE(DOCKER))
     return err_set(err, ERR_UNPROCESSABLE, "%s/%s is outside Docker's data directory, so orca cannot empty it: specify another node", record->project,
                    record->name);
-  if (check_free(edit->cache, record, err) < 0 || check_unused(edit->cache, record, true, err) < 0)
+  if (volume_check_free(edit->cache, record, err) < 0 || volume_check_unused(edit->cache, record, true, err) < 0)
     return -1;
-  join_empty(edit, volume_edit_record(edit, record), shared, VOLUME_ORIGIN_EMPTY);
+  volume_join_empty(edit, volume_edit_record(edit, record), shared, VOLUME_ORIGIN_EMPTY);
   return 1;
 }
 
@@ -404,7 +134,7 @@ int volume_begin_member_reset(struct volume_edit *edit, const Model__ServiceSpec
   struct volume_links links;
   struct volume_use use;
   *ret = (struct member_reset){0};
-  if (check_cluster(edit->cache, err) < 0)
+  if (volume_check_cluster(edit->cache, err) < 0)
     return -1;
   for (size_t at = 0; spec_next_volume(spec, &at, &use);) {
     const Model__VolumeRecord *record = volume_of_member(edit->cache, spec->project, use.name, member);
@@ -422,7 +152,7 @@ int volume_begin_member_reset(struct volume_edit *edit, const Model__ServiceSpec
     links.volumes[i].replaced = spec_uses_volume(spec, links.volumes[i].name);
   if (volume_links_choose_node(edit->cache, &links, node, ret->node, err) < 0)
     return *node || err->code != ERR_UNPROCESSABLE ? -1 : err_context(err, "add a server for member %u, or undrain one", member);
-  const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, ret->node);
+  const Model__VolumeOperation shared = volume_operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, ret->node);
   for (size_t i = 0; i < links.count; i++) {
     const Model__VolumeRecord *record = links.volumes[i].record;
     if (!links.volumes[i].replaced || !volume_exists(record) || record->storage == STORAGE(SHARED) ||
@@ -459,21 +189,12 @@ static const Model__VolumeCopy *late_companion(const struct api_cache *cache, co
     return best;
 
   best = volume_last_noted_copy(cache, record, node);
-  if (best)
-    return best;
-
-  for (size_t i = 0; i < record->n_copies; i++) {
-    const Model__VolumeCopy *copy = record->copies[i];
-    bool is_option = copy_is_recovery_option(cache, copy) && strcmp(copy->node, node) == 0;
-    if (is_option && (!best || volume_old_copy_rank(copy) > volume_old_copy_rank(best)))
-      best = copy;
-  }
-  return best;
+  return best ? best : volume_best_option(cache, record, node);
 }
 
 static int join_revert(struct volume_edit *edit, const Model__VolumeRecord *cached, const Model__VolumeCopy *copy,
                        const Model__VolumeOperation *shared, struct err *err) {
-  if (check_free(edit->cache, cached, err) < 0 || check_unused(edit->cache, cached, true, err) < 0)
+  if (volume_check_free(edit->cache, cached, err) < 0 || volume_check_unused(edit->cache, cached, true, err) < 0)
     return -1;
   if (volume_check_host_path(edit->cache, cached, err) < 0)
     return -1;
@@ -484,7 +205,7 @@ static int join_revert(struct volume_edit *edit, const Model__VolumeRecord *cach
   PB_SET(op, fill, FILL(NONE));
   PB_SET(op, copy, copy->number);
   if (copy->content_only)
-    add_write_back(edit, record);
+    volume_add_write_back(edit, record);
   return 0;
 }
 
@@ -512,7 +233,7 @@ int volume_begin_revert(struct volume_edit *edit, const Model__VolumeRecord *rec
   }
   if (volume_links_choose_node(edit->cache, &links, PB_STR(copies[0]->node), node, err) < 0)
     return -1;
-  const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, node);
+  const Model__VolumeOperation shared = volume_operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, node);
   for (size_t i = 0; i < links.count; i++)
     if (copies[i] && join_revert(edit, links.volumes[i].record, copies[i], &shared, err) < 0)
       return -1;
@@ -559,7 +280,7 @@ int volume_begin_failover(struct volume_edit *edit, const Model__VolumeRecord *r
     links.volumes[i].replaced = volume_fails_over_with(links.volumes[i].record, record);
   if (volume_links_choose_node(edit->cache, &links, volume_standby(record)->node, node, err) < 0)
     return -1;
-  const Model__VolumeOperation shared = operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, node);
+  const Model__VolumeOperation shared = volume_operation_of(id, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, node);
   for (size_t i = 0; i < links.count; i++) {
     const Model__VolumeRecord *linked = links.volumes[i].record;
     bool empty = volume_begins_empty_with(edit->cache, linked, record);
@@ -568,10 +289,10 @@ int volume_begin_failover(struct volume_edit *edit, const Model__VolumeRecord *r
     if (empty && !allow_empty)
       return err_set(err, ERR_CONFLICT, "its services also use %s/%s, which has no standby copy on %s: add --allow-empty to start that volume empty",
                      linked->project, linked->name, node);
-    if (check_free(edit->cache, linked, err) < 0 || check_unused(edit->cache, linked, true, err) < 0)
+    if (volume_check_free(edit->cache, linked, err) < 0 || volume_check_unused(edit->cache, linked, true, err) < 0)
       return -1;
     if (empty) {
-      join_empty(edit, volume_edit_record(edit, linked), &shared, VOLUME_ORIGIN_EMPTY);
+      volume_join_empty(edit, volume_edit_record(edit, linked), &shared, VOLUME_ORIGIN_EMPTY);
       continue;
     }
     Model__VolumeOperation *op = volume_operation_join(edit, volume_edit_record(edit, linked), &shared);
@@ -586,7 +307,8 @@ int volume_begin_failover(struct volume_edit *edit, const Model__VolumeRecord *r
 int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, uint32_t number, struct err *err) {
   const Model__VolumeCopy *copy = volume_copy(record, number);
   const char *user = volume_first_user(edit->cache, record);
-  if (check_cluster(edit->cache, err) < 0 || (record->state != MODEL__VOLUME_STATE__VOLUME_FILLING && check_free(edit->cache, record, err) < 0))
+  if (volume_check_cluster(edit->cache, err) < 0 ||
+      (record->state != MODEL__VOLUME_STATE__VOLUME_FILLING && volume_check_free(edit->cache, record, err) < 0))
     return -1;
   if (number && (!copy || (copy->role != MODEL__COPY_ROLE__COPY_OLD && copy->role != MODEL__COPY_ROLE__COPY_SNAPSHOT)))
     return err_set(err, ERR_NOT_FOUND, "volume %s/%s has no old copy %u: `orcactl volume inspect` lists its copies", record->project, record->name,
@@ -596,7 +318,7 @@ int volume_remove(struct volume_edit *edit, const Model__VolumeRecord *record, u
     return err_set(err, ERR_CONFLICT,
                    "%s/%s uses the volume %s: remove the service first with `orcactl rm --purge`, or empty the volume with `orcactl volume reset`",
                    record->project, user, record->name);
-  if (!number && check_unused(edit->cache, record, false, err) < 0)
+  if (!number && volume_check_unused(edit->cache, record, false, err) < 0)
     return -1;
   Model__VolumeRecord *changed = volume_edit_record(edit, record);
   for (size_t i = 0; i < record->n_copies; i++) {
@@ -626,7 +348,8 @@ static int check_rename(const struct api_cache *cache, const Model__VolumeRecord
     return err_set(err, ERR_UNPROCESSABLE, "the volume already has this name");
   if (from->storage == STORAGE(HOST_PATH) || !volume_current(from))
     return err_set(err, ERR_UNPROCESSABLE, "%s/%s has no copy to rename", from->project, from->name);
-  if (check_free(cache, from, err) < 0 || check_unused(cache, from, false, err) < 0 || volume_check_release(cache, volume_home(from), err) < 0)
+  if (volume_check_free(cache, from, err) < 0 || volume_check_unused(cache, from, false, err) < 0 ||
+      volume_check_release(cache, volume_home(from), err) < 0)
     return -1;
   if (node && !node_takes_project(node, project))
     return err_set(err, ERR_UNPROCESSABLE, "the volume is on %s, which is not available to project %s", node->name, project);
@@ -635,7 +358,7 @@ static int check_rename(const struct api_cache *cache, const Model__VolumeRecord
   if (volume_current(to) && !replace)
     return err_set(err, ERR_CONFLICT, "volume %s/%s already exists: add --replace to replace it and keep its data as an old copy", to->project,
                    to->name);
-  return check_free(cache, to, err) < 0 ? -1 : check_unused(cache, to, false, err);
+  return volume_check_free(cache, to, err) < 0 ? -1 : volume_check_unused(cache, to, false, err);
 }
 
 int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, const char *project, const char *name, const char *new_slot,
@@ -644,7 +367,7 @@ int volume_rename(struct volume_edit *edit, const Model__VolumeRecord *record, c
   const char *slot = new_slot ? new_slot : PB_STR(record->slot);
   uint32_t member = new_slot ? member_parse(new_slot) : record->member;
   const Model__VolumeRecord *there = volume_get(edit->cache, project, name, slot, NULL);
-  if (check_cluster(edit->cache, err) < 0 || check_rename(edit->cache, record, there, project, replace, err) < 0)
+  if (volume_check_cluster(edit->cache, err) < 0 || check_rename(edit->cache, record, there, project, replace, err) < 0)
     return -1;
   if (member && record->storage == STORAGE(SHARED))
     return err_set(err, ERR_UNPROCESSABLE, "%s is shared, so it cannot be assigned to a single member", record->name);

@@ -6,7 +6,8 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/volumes/snapshot_parts.h"
-#include "orca-apiserver/state/volumes/volume_requests.h"
+#include "orca-apiserver/state/volumes/volume_checks.h"
+#include "orca-apiserver/state/volumes/volume_join.h"
 
 #define PHASE(name) MODEL__VOLUME_PHASE__VOLUME_PHASE_##name
 

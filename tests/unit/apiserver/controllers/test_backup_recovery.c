@@ -32,7 +32,7 @@ static void test_a_missing_image_volume_does_not_favor_an_older_backup(void **st
   Model__Backup *newer = new_backup(2, T0 + DAY, "bbbbbbbb");
   PB_SET(newer, gap, MODEL__BACKUP_GAP__GAP_IMAGE_VOLUME);
 
-  assert_true(recovery_prefers(&w->api.cache, newer, older));
+  assert_true(backup_is_preferred(&w->api.cache, newer, older));
   assert_false(backup_is_complete(newer));
   pb_free(older);
   pb_free(newer);
@@ -51,7 +51,7 @@ static void test_an_inconsistent_backup_supersedes_only_an_older_live_copy(void 
     put_backup(w, older);
     put_backup(w, newer);
 
-    assert_int_equal(recovery_prefers(&w->api.cache, backup_number(w, 2), backup_number(w, 1)), !snapshot);
+    assert_int_equal(backup_is_preferred(&w->api.cache, backup_number(w, 2), backup_number(w, 1)), !snapshot);
     assert_int_equal(backup_is_newest_whole(&w->api.cache, backup_number(w, 1)), snapshot);
     assert_int_equal(backup_is_newest_whole(&w->api.cache, backup_number(w, 2)), !snapshot);
     world_free(w);

@@ -11,6 +11,7 @@
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_orders.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
+#include "orca-apiserver/state/volumes/volume_restore.h"
 #include "tests/unit/apiserver/world.h"
 
 #define STATE(name) MODEL__VOLUME_STATE__VOLUME_##name

@@ -7,7 +7,9 @@
 #include "orca-apiserver/state/backups/pending_restores.h"
 #include "orca-apiserver/state/operations/operation.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
+#include "orca-apiserver/state/volumes/volume_join.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
+#include "orca-apiserver/state/volumes/volume_restore.h"
 
 #define STORAGE(name) MODEL__VOLUME_STORAGE__STORAGE_##name
 #define BOX "mounts = ['/srv/box:/box']\nbackup = { host_paths = ['/srv/box'] }\n"
