@@ -164,7 +164,7 @@ const Model__VolumeCopy *volume_last_noted_copy(const struct api_cache *cache, c
 /* A revert to a returned copy adds its evidence, so that older copies are not reported when they return. */
 static void update_recovery(Model__VolumeRecovery *recovery, struct dated_copy dated) {
   if (supersedes(dated, PB_STR(recovery->node), recovery->used_ms)) {
-    /* Notes keep the name that a renamed node had at the time. */
+    /* A note keeps the node's name from before a rename. */
     const Model__CopyNote *note = dated.found->note;
     api_set_text(&recovery->node, note ? PB_STR(note->source) : dated.copy->node);
     PB_SET(recovery, used_ms, dated.ms);

@@ -146,6 +146,10 @@ const Model__Instance *next_volume_instance(const struct api_cache *cache, const
 /* ---- nodes ---- */
 
 bool copy_was_on_node(const Model__VolumeCopy *copy, const Model__FoundCopy *found, const char *node) {
+  const Model__CopyNote *note = found->note;
+  if (note && note->activated && strcmp(PB_STR(note->source), node) == 0)
+    return true;
+
   return strcmp(PB_STR(copy->node), node) == 0 || (found->made_by && strcmp(found->made_by, node) == 0);
 }
 

@@ -48,7 +48,7 @@ const Model__Instance *next_volume_instance(const struct api_cache *cache, const
 
 /* What the node has reported of a copy. NULL: it does not have it, or has not said so. */
 const Model__FoundCopy *node_found_copy(const struct api_cache *cache, const char *node, const char *copy);
-/* Whether the copy is on that node, or was created there before the disk joined under another name. */
+/* Whether the copy is on that node, or was created or last activated there before the disk joined under another name. */
 bool copy_was_on_node(const Model__VolumeCopy *copy, const Model__FoundCopy *found, const char *node);
 /* NULL: the node has not ended that task. Else its error, "" after a success. */
 const char *node_task_result(const struct api_cache *cache, const char *node, const char *task);

@@ -506,6 +506,27 @@ static void test_the_lost_copy_outdates_its_backup_under_another_node_name(void 
   world_free(w);
 }
 
+/* The copy was created as n0, activated as n2, and returns as n3. */
+static void test_the_lost_copy_outdates_its_backup_after_two_renames(void **state) {
+  (void)state;
+  struct world *w = held(false);
+  restore_on_n1(w);
+
+  api_cache_del(&w->api.cache, KEY_NODES "n2");
+  put_node(w, "n3", true, "shop.data");
+  report_activation(w, "n3", data(w)->recovery->activated_ms);
+
+  AUTO_PB Model__NodeStatus *status = (void *)pb_clone(&api_cache_node_status(&w->api.cache, "n3")->base);
+  status->storage->copies[0]->made_by = xstrdup("n0");
+  api_set_text(&status->storage->copies[0]->note->source, "n2");
+  put(w, KEY_NODE_STATUS "n3", &status->base);
+
+  uint32_t found = adopt_copy_of(w, "n3");
+  assert_true(found > 2);
+  assert_int_equal(late_number(w), found);
+  world_free(w);
+}
+
 static void test_the_last_active_copy_keeps_its_date_under_another_node_name(void **state) {
   (void)state;
   struct world *w = held(false);
@@ -538,6 +559,7 @@ int main(void) {
       cmocka_unit_test(test_a_copy_that_returns_before_the_choice_ranks_first_if_it_was_activated_last),
       cmocka_unit_test(test_a_rediscovered_copy_is_dated_before_the_copy_that_replaced_it),
       cmocka_unit_test(test_the_lost_copy_outdates_its_backup_under_another_node_name),
+      cmocka_unit_test(test_the_lost_copy_outdates_its_backup_after_two_renames),
       cmocka_unit_test(test_the_last_active_copy_keeps_its_date_under_another_node_name),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -42,14 +42,14 @@ def _patroni_has_loaded(settings: Settings) -> bool:
 
 
 def _restart(role: str) -> bool:
-    """False: a retry can succeed."""
+    """Returns False if the refusal is temporary."""
     status, response = patroni.call("/restart", {"role": role, "timeout": RESTART_TIMEOUT}, timeout=2 * RESTART_TIMEOUT)
     if status == 200:
         return True
     if "already in progress" in str(response):
         return False
 
-    # For up to one cycle after a promotion, Patroni's internal role is "promoted", which no request can match.
+    # For up to loop_wait after a promotion, Patroni's internal role is "promoted", which no request can match.
     if role == "primary" and "conditions are not satisfied" in str(response) and patroni.is_primary():
         return False
     raise Failure(f"Patroni did not restart PostgreSQL: {response}")
