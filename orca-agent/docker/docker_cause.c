@@ -37,6 +37,26 @@ static bool explain_program(const char *message, char *out, size_t size) {
   return true;
 }
 
+/* If Docker is killed during a container's start, it can leak the port until its next restart (moby/libnetwork#1790). */
+static bool explain_allocated_port(const char *message, char *out, size_t size) {
+  static const char mark[] = "Bind for ";
+  const char *address = strstr(message, mark);
+  if (!address)
+    return false;
+
+  address += strlen(mark);
+  const char *end = strstr(address, " failed: port is already allocated");
+  if (!end)
+    return false;
+
+  snprintf(
+      out, size,
+      "port is already allocated (%.*s): stop the container that uses it; if `docker ps` on the node shows none, run `systemctl restart docker`, "
+      "which stops all its containers",
+      (int)(end - address), address);
+  return true;
+}
+
 struct cause {
   const char *text;
   const char *subject; /* the text before the cause */
@@ -48,7 +68,6 @@ struct cause {
 static bool find_late_cause(const char *message, struct cause *ret) {
   static const char *const causes[] = {
       "address already in use",
-      "port is already allocated",
       "cannot assign requested address",
       "exec format error",
       "no such file or directory",
@@ -83,7 +102,7 @@ static bool find_late_cause(const char *message, struct cause *ret) {
 }
 
 void docker_cause_first(const char *message, char *out, size_t size) {
-  if (explain_program(message, out, size))
+  if (explain_program(message, out, size) || explain_allocated_port(message, out, size))
     return;
   if (strstr(message, "\"" DOCKER_MOUNT_MUST_EXIST "\"")) {
     snprintf(out, size, "a volume no longer exists on the node: %s", message);

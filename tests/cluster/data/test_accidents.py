@@ -72,6 +72,7 @@ class Scene:
         self.seen = 0  # rows of the writer that were checked
         self.database = None
         self.commands = []
+        self.killed_docker = None  # the node whose Docker the current accident has killed
         self.asked_first = None  # only the leading master knows the step of a backup
 
     # ---- looking
@@ -125,11 +126,25 @@ class Scene:
         self.probes[name].machine.power_on()
         self.probes[name].follow_boot()
 
+    def release_leaked_port(self):
+        """Follows the advice of `status` if Docker has leaked the port, as in test_leaked_port.py."""
+        if self.home() != self.killed_docker or not any("port is already allocated" in reason for reason in self.get("/status")["reasons"]):
+            return
+
+        machine = self.probes[self.killed_docker].machine
+        assert not machine.sh("docker ps -q -f publish=5432"), "a container uses the port"
+        refusal = machine.sh(f"docker run --rm -p {machine.address}:5432:5432 --entrypoint true {IMAGE} 2>&1", check=False)
+        assert "port is already allocated" in refusal, f"Docker has not leaked the port: {refusal}"
+
+        print(f"    Docker has leaked the port on {machine.name}")
+        machine.sh("systemctl reset-failed docker && systemctl restart docker")
+        self.killed_docker = None
+
     # ---- checking
 
     def check(self, before, restored=None):
         """before: the rows when the accident began. restored: the backup that was asked for, which may have been restored or not."""
-        wait_for(self.is_at_rest, 240, every=0.3, message="the cluster is at rest")
+        wait_for(lambda: self.is_at_rest() or self.release_leaked_port(), 240, every=0.3, message="the cluster is at rest")
         address, count = self.probes[self.home()].machine.address, len(self.writer.rows)
         wait_for(lambda: len(self.writer.rows) > count and self.writer.rows[-1].address == address, 60, message="the database takes rows")
         rows, self.seen = self.writer.rows[self.seen:count], count
@@ -147,6 +162,7 @@ class Scene:
         for command in self.commands:
             print(f"    {' '.join(command.args[4:-1])}: exit code {command.returncode}: {last_line(command)}")
         self.commands = []
+        self.killed_docker = None
         return replaced
 
     def any_backup(self):
@@ -201,6 +217,7 @@ def interrupt(s, work, step, fault):
         for pid in pids:
             with contextlib.suppress(ProcessLookupError):  # a child that had the name for a moment
                 os.kill(pid, signal.SIGKILL)
+    s.killed_docker = victim if fault == "power" or program == "dockerd" else None
     print(f"    at {reached}: {'the power of' if fault == 'power' else program + ' on'} {victim}")
     return restored
 

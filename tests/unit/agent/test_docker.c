@@ -402,6 +402,9 @@ static void test_cause_of_an_error_comes_first(void **state) {
       {"the engine says, in one long clause without an end, permission denied",
        "permission denied (the engine says, in one long clause without an end,): the engine says, in one long clause without an end, permission "
        "denied"},
+      {"driver failed programming external connectivity on endpoint x (1f): Bind for 192.0.2.1:5432 failed: port is already allocated",
+       "port is already allocated (192.0.2.1:5432): stop the container that uses it; if `docker ps` on the node shows none, run `systemctl restart "
+       "docker`, which stops all its containers"},
       {"pull access denied for app", "pull access denied for app"},
       {"something that nobody has seen before, of more than forty bytes", "something that nobody has seen before, of more than forty bytes"},
   };
