@@ -11,6 +11,7 @@
 #include "common/crypto/crypto.h"
 #include "common/json.h"
 #include "common/list.h"
+#include "orca-agent/node/blocked_execs.h"
 #include "orca-agent/replies.h"
 #include "orca-agent/tools/tool_answer.h"
 #include "orca-agent/volumes/pause_tool.h"
@@ -20,7 +21,9 @@
 #define QUICK (60 * NS_PER_SEC)
 #define DEFAULT_LIMIT_MS UINT64_C(10000)
 #define START_MARGIN (10 * NS_PER_SEC) /* for the tool's container to start, and to undo the pause */
-#define LABEL_PAUSED "orca.paused"     /* of the tool's container: the ids, with a space after each */
+#define OVERDUE_INTERVAL NS_PER_SEC
+#define BLOCKED_EXEC_SECONDS 2     /* `runc exec` normally exits within 100 ms, once the command has started */
+#define LABEL_PAUSED "orca.paused" /* of the tool's container: the ids, with a space after each */
 
 enum state { QUEUED, STARTING, HOLDING, ENDING, OVER };
 
@@ -34,7 +37,8 @@ struct volume_pause {
   char operation[AGENT_NAME_MAX], name[AGENT_NAME_MAX], error[400];
   struct buf paused; /* as LABEL_PAUSED */
   uint64_t limit_ms;
-  int64_t until; /* no container is paused any more then */
+  int64_t until;             /* no container is paused any more then */
+  struct loop_timer overdue; /* kills blocked execs, once the limit has passed or the resume is late */
   bool unwanted, expired;
   bool for_standby; /* [service.standby] applies */
   struct volume_pause *next;
@@ -49,6 +53,7 @@ static struct volume_pause *find(const struct volume_context *ctx, const char *o
 
 static void forget(struct volume_pause *p) {
   LIST_UNLINK(p->ctx->pauses, p);
+  loop_timer_cancel(p->ctx->agent->loop, &p->overdue);
   buf_free(&p->paused);
   json_decref(p->copies);
   free(p);
@@ -86,8 +91,21 @@ static void ignore_reply(void *arg, const struct docker_reply *reply) {
 
 /* In place of a tool that was killed, or did not reach Docker. */
 static void unpause(struct volume_context *ctx, const char *ids) {
+  blocked_execs_kill(ids, 0); /* there is no later attempt */
   for (size_t len; (len = strspn(ids, "0123456789abcdef")) && ids[len] == ' '; ids += len + 1)
     docker_ask(ctx->agent->docker, ignore_reply, NULL, QUICK, NULL, "POST", "/containers/%.*s/unpause", (int)len, ids);
+}
+
+static void on_overdue(void *arg) {
+  struct volume_pause *p = arg;
+  blocked_execs_kill(buf_str(&p->paused), BLOCKED_EXEC_SECONDS);
+  loop_timer_in(p->ctx->agent->loop, &p->overdue, OVERDUE_INTERVAL);
+}
+
+static void expect_end_in(struct volume_pause *p, int64_t delay) {
+  p->overdue.cb = on_overdue;
+  p->overdue.arg = p;
+  loop_timer_in(p->ctx->agent->loop, &p->overdue, delay);
 }
 
 static bool has_undone_it(json_int_t code) {
@@ -116,6 +134,7 @@ static void on_tool_ended(void *arg, const struct docker_reply *reply) {
   struct volume_context *ctx = p->ctx;
   json_int_t code = reply->code == ERR_NONE ? json_int(reply->json, "StatusCode") : -1;
   p->state = OVER;
+  loop_timer_cancel(ctx->agent->loop, &p->overdue);
   if (ctx->agent->closing)
     return;
   if (!has_undone_it(code))
@@ -135,6 +154,7 @@ static void resume(struct volume_pause *p) {
     answer_end(p);
   } else if (p->state == HOLDING) {
     p->state = ENDING;
+    expect_end_in(p, OVERDUE_INTERVAL);
     docker_ask(p->ctx->agent->docker, ignore_reply, NULL, QUICK, NULL, "POST", "/containers/%s/kill?signal=TERM", p->name);
   }
 }
@@ -273,6 +293,7 @@ static void start(struct volume_pause *p) {
     return;
   }
 
+  expect_end_in(p, (int64_t)p->limit_ms * NS_PER_MS);
   p->ctx->pauses_changed(p->ctx->arg);
   tool_answer_ask(p->ctx->agent, p->name, container_json(p, plan), true, on_begun, p);
 }

@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 import shutil
+import threading
 
 import pytest
 from backups import PROGRAMS, container, in_background, local, read, service, settings, write
@@ -118,6 +119,30 @@ def test_a_snapshot_that_is_interrupted_in_its_pause_starts_over(cluster, victim
     write(c, "new")
     roll_back(c)
     assert read(c) == "old"
+
+
+@pytest.mark.long
+def test_a_container_resumes_despite_concurrent_execs(cluster):
+    """See blocked_execs.h. With six loops, about one pause in three coincides with a starting exec."""
+    def run_execs():
+        while not done.is_set():
+            docker("exec", identity, "sleep", "0", check=False)
+
+    c, done = cluster, threading.Event()
+    (c.infra / "cluster.toml").write_text(settings(local(c.dir / "disk")))
+    c.deploy("shop", db(1, WRITER))
+    identity = container(c)["Id"]
+
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        loops = [pool.submit(run_execs) for _ in range(6)]
+        try:
+            for _ in range(10):
+                c.ctl("backup", "create", "shop/db", timeout=60)
+        finally:
+            done.set()
+
+    assert not any(loop.exception() for loop in loops)
+    assert not docker_get(f"/containers/{identity}/json")["State"]["Paused"]
 
 
 @pytest.mark.long
