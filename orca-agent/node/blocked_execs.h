@@ -3,8 +3,8 @@
 #ifndef ORCA_AGENT_NODE_BLOCKED_EXECS_H
 #define ORCA_AGENT_NODE_BLOCKED_EXECS_H
 
-/* Kills the `runc exec` processes of these containers that have at least that age, so their `docker exec` fails. Commands that have started, and
- * other OCI runtimes, are not affected. containers: full IDs, with a space after each. */
+/* Kills each `runc exec` process that targets one of the containers and has run for at least min_age_seconds. Its `docker exec` then fails.
+ * Commands that have already started, and other OCI runtimes, are not affected. `containers` lists full IDs, with a space after each. */
 void blocked_execs_kill(const char *containers, unsigned min_age_seconds);
 
 #endif

@@ -11,7 +11,7 @@ bool volume_is_placeholder(const Model__VolumeRecord *record);
 bool copy_is_placeholder(const Model__VolumeCopy *copy); /* accepts NULL */
 /* Returns whether `volume revert` can bring data back with this copy. */
 bool copy_is_recovery_option(const struct api_cache *cache, const Model__VolumeCopy *copy);
-/* Returns the highest-ranked such copy on the node, or NULL. node NULL: on any node. */
+/* Returns the highest-ranked recovery option on `node`, or on any node if `node` is NULL. Returns NULL if there is none. */
 const Model__VolumeCopy *volume_best_option(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node);
 /* Returns whether the volume is lost or a placeholder because a recovery has left the choice of its data to the user. Accepts NULL. */
 bool volume_awaits_choice(const Model__VolumeRecord *record);
