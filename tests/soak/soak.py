@@ -73,6 +73,10 @@ history = 10
 """
 
 
+def instances(containers):
+    return {container["Config"]["Labels"]["orca.instance"] for container in containers}
+
+
 class Wanted:
     """What one service must come to."""
 
@@ -81,6 +85,7 @@ class Wanted:
         self.secret = 0      # which value of its secrets runs
         self.settled = True  # as wanted when it was looked at last, and left alone since
         self.host = f"{name}.test"
+        self.replaced = set()  # the instances that the last restart replaces
 
     def count(self):
         return 0 if self.stopped or not self.there else self.replicas
@@ -255,6 +260,7 @@ class Soak:
     def restart(self, s):
         if s.there and not s.stopped:
             self.settled(s)
+            s.replaced = instances(self.c.running(f"soak/{s.name}"))
             self.ctl("restart", s.name)
 
     def remove(self, s):
@@ -265,13 +271,18 @@ class Soak:
             self.ctl("rm", "--purge", "--yes", s.name)
             wait_for(lambda: not self.c.containers(f"soak/{s.name}"), QUIET_WITHIN, every=0.1, message=f"{s.name} is gone")
             s.version, s.stopped = s.version + 1, False
+            s.replaced = set()  # a new service reuses the instance numbers
 
     def crash(self, s):
         self.hurt(s)
         running = self.c.running(f"soak/{s.name}") if s.there else []
-        for container in running[:1]:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(container["State"]["Pid"], 9)
+        if not running:
+            return
+
+        pid = running[0]["State"]["Pid"]
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, 9)
+        wait_for(lambda: all(one["State"]["Pid"] != pid for one in self.c.running(f"soak/{s.name}")), QUIET_WITHIN, message="Docker reports the crash")
 
     def tamper(self, s):
         """Somebody removes a container behind the agent's back."""
@@ -418,6 +429,8 @@ class Soak:
     def is_as_wanted(self, s):
         running = self.c.running(f"soak/{s.name}")
         if len(running) != s.count() or len(self.c.containers(f"soak/{s.name}")) != s.count():
+            return False
+        if s.replaced & instances(running):
             return False
         made_with = {tuple(e for e in sorted(container["Config"]["Env"]) if e.startswith(("TEXT=", "SECRET="))) for container in running}
         if made_with != ({(f"SECRET=env {s.name} {s.secret}", f"TEXT={s.name}-{s.version}")} if s.count() else set()):
