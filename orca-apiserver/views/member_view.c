@@ -78,8 +78,10 @@ void member_health(const struct api_cache *cache, const Model__Service *service,
       snprintf(cause, sizeof cause, "is waiting for %.63s, which is not responding. If that node is permanently lost, run", node);
     else
       continue;
-    text_format_elided(text, sizeof text, "member %u of %.63s/%.63s %s `orcactl member replace %.63s/%.63s %u` to recreate it%s.", member, project,
-                       name, cause, project, name, member, volume ? " with empty volumes" : "");
+
+    const char *warning = member_find_other(cache, service, member, true) ? "" : " No other member is ready, so this one " MEMBER_ONLY_COPY ".";
+    text_format_elided(text, sizeof text, "member %u of %.63s/%.63s %s `orcactl member replace %.63s/%.63s %u` to recreate it%s.%s", member, project,
+                       name, cause, project, name, member, volume ? " with empty volumes" : "", warning);
     api_json_str(problems, NULL, text);
   }
 }

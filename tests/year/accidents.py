@@ -191,7 +191,9 @@ def lost_server(company: Company, chance: random.Random) -> None:
     for stream in streams:
         _recover_volume(company, stream, lost_at)
     company.add_master(*company.new_servers(1))
-    advice.follow(company, advice.await_problem(company, f"^member .* {victim.name}\\b"))
+
+    # If the primary was lost, the advice is to wait until the failover has finished.
+    advice.follow(company, advice.await_problem(company, f"^member .* {victim.name}\\b(?!.*wait for another member)"))
     advice.follow(company, advice.await_problem(company, f"^node {victim.name} .*`"))
 
 
