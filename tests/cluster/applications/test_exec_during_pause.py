@@ -1,14 +1,13 @@
 """On Debian 12, a `docker exec` that starts with a pause keeps Docker from resuming the container: see blocked_execs.h."""
 import os
-import pathlib
 
 import pytest
-from orca import ROOT, busybox_image, docker, wait_for
+from machines import DEBS
+from orca import busybox_image, docker, wait_for
 from systemd_node import SystemdNode
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
 
-DEBS = pathlib.Path(os.environ.get("ORCA_DEBS", ROOT / "build/deb"))
 IMAGE = f"orca-test/exec-during-pause-{os.getpid()}:1"
 
 # A checkpoint pauses the service only if its files change.
@@ -46,8 +45,10 @@ def test_the_agent_cancels_an_exec_that_blocks_the_end_of_a_pause():
 
     with SystemdNode(system="debian12") as node:
         busybox_image(IMAGE, "sh", "usleep")
-        node.load(IMAGE)
-        docker("rmi", IMAGE)
+        try:
+            node.load(IMAGE)
+        finally:
+            docker("rmi", IMAGE)
 
         node.install(DEBS)
         node.sh(f"orcactl init --name n1 --address {node.address} && systemctl start orca-master.target")
