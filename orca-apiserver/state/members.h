@@ -11,10 +11,6 @@ bool member_is_ready(const struct api_cache *cache, const Model__Service *servic
                      uint32_t member); /* on a node that answers, and not about to end */
 /* The lowest member but this one that is ready, or the lowest that is not. 0: there is none. */
 uint32_t member_find_other(const struct api_cache *cache, const Model__Service *service, uint32_t member, bool ready);
-
-/* Ends a sentence about replacing a member while no other member is ready. */
-#define MEMBER_ONLY_COPY "may have the only copy of the data: wait for another member, or discard the data with --force"
-
 /* Whether `orcactl member replace` has given it up. */
 bool member_instance_is_replaced(const struct api_cache *cache, const Model__Instance *instance);
 

@@ -51,6 +51,13 @@ void members_json(const struct api_cache *cache, const Model__Service *service, 
   api_json_array_end(json);
 }
 
+/* `orcactl member replace` requires another ready member. */
+static const char *only_copy_warning(const struct api_cache *cache, const Model__Service *service, uint32_t member) {
+  if (members_wanted(cache, service) == 1 || member_find_other(cache, service, member, true))
+    return "";
+  return " No other member is ready, so the node may have the only copy of the data: bring it back, or wait for another member.";
+}
+
 void member_health(const struct api_cache *cache, const Model__Service *service, struct health_summary *h, struct api_json *problems) {
   char cause[300], text[900];
   const char *project = PB_STR(service->project), *name = PB_STR(service->name);
@@ -75,13 +82,12 @@ void member_health(const struct api_cache *cache, const Model__Service *service,
     if (volume && volume->state == MODEL__VOLUME_STATE__VOLUME_LOST)
       text_format_elided(cause, sizeof cause, "has lost its volume %.64s: %s. Run", volume->name, PB_STR(volume->reason));
     else if (*node && node_is_gone(cache, node))
-      snprintf(cause, sizeof cause, "is waiting for %.63s, which is not responding. If that node is permanently lost, run", node);
+      snprintf(cause, sizeof cause, "is waiting for %.63s, which is not responding.%s If that node is permanently lost, run", node,
+               only_copy_warning(cache, service, member));
     else
       continue;
-
-    const char *warning = member_find_other(cache, service, member, true) ? "" : " No other member is ready, so this one " MEMBER_ONLY_COPY ".";
-    text_format_elided(text, sizeof text, "member %u of %.63s/%.63s %s `orcactl member replace %.63s/%.63s %u` to recreate it%s.%s", member, project,
-                       name, cause, project, name, member, volume ? " with empty volumes" : "", warning);
+    text_format_elided(text, sizeof text, "member %u of %.63s/%.63s %s `orcactl member replace %.63s/%.63s %u` to recreate it%s.", member, project,
+                       name, cause, project, name, member, volume ? " with empty volumes" : "");
     api_json_str(problems, NULL, text);
   }
 }

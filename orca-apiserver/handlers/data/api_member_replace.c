@@ -36,8 +36,10 @@ static int check_member(const struct api_cache *cache, const Model__Service *ser
   if (rollback_members_check_discard(cache, service, c->member, err) < 0)
     return -1;
   if (!c->force && !member_find_other(cache, service, c->member, true))
-    return err_set(err, ERR_CONFLICT, "no other member of %s/%s is ready, so member %u " MEMBER_ONLY_COPY, service->project, service->name,
-                   c->member);
+    return err_set(err, ERR_CONFLICT,
+                   "no other member of %s/%s is ready, so member %u may have the only copy of the data: wait for another member, or discard the data "
+                   "with --force",
+                   service->project, service->name, c->member);
   return 0;
 }
 

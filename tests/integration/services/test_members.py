@@ -174,11 +174,11 @@ def test_a_member_without_volumes_waits_for_its_node_until_it_is_replaced(db):
         wait_for(lambda: f"`orcactl member replace {db.name} {lost}`" in db.c.ctl("status").stdout, 30, every=0.2, message="status has the remedy")
         assert [(i["state"], i["node"]) for i in db.detail()["instances"] if i["member"] == lost] == [("lost", "n3")]
 
-        warning = "No other member is ready, so this one may have the only copy of the data"
+        warning = "No other member is ready, so the node may have the only copy of the data"
         db.sh(3 - lost, "touch /data/sick")
         wait_for(lambda: warning in db.c.ctl("status").stdout, 30, every=0.2, message="status warns against the remedy")
         db.sh(3 - lost, "rm /data/sick")
-        wait_for(lambda: warning not in db.c.ctl("status").stdout, 30, every=0.2, message="the warning has ended")
+        wait_for(lambda: warning not in db.c.ctl("status").stdout, 30, every=0.2, message="the warning is gone")
 
         db.c.ctl("member", "replace", db.name, str(lost), "-y")
         assert db.ready(1, 2)[lost]["node"] == "n1"
