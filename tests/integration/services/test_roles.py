@@ -165,6 +165,7 @@ def test_an_instance_that_stops_keeps_its_role_until_another_has_it(shop):
     for db in (shop.first, shop.second):
         db.set("lingers")
         db.set("primary", False)
+    shop.wait_for(shop.db, None)
     assert c.api("POST", "/api/v1/services/db/scale", {"replicas": 1}).status == 200
     states = wait_for(lambda: (found := [one["state"] for one in c.instances("db")]) and "stopping" in found and found)
     leaves, stays = (shop.first, shop.second) if states[0] == "stopping" else (shop.second, shop.first)
@@ -178,6 +179,7 @@ def test_an_instance_that_stops_keeps_its_role_until_another_has_it(shop):
     stays.set("primary", False)
     leaves.set("lingers", False)
     wait_for(lambda: len(c.instances("db")) == 1)
+    shop.wait_for(shop.db, None)  # a probe may have failed without being reported yet
     stays.set("primary")
     shop.wait_for(shop.db, stays)
     session = Session(shop.client.socket(), shop.db)
