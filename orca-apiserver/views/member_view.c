@@ -51,7 +51,7 @@ void members_json(const struct api_cache *cache, const Model__Service *service, 
   api_json_array_end(json);
 }
 
-/* `orcactl member replace` requires another ready member. */
+/* Returns a warning if the service has other members and none is ready, else "". `orcactl member replace` then requires --force. */
 static const char *only_copy_warning(const struct api_cache *cache, const Model__Service *service, uint32_t member) {
   if (members_wanted(cache, service) == 1 || member_find_other(cache, service, member, true))
     return "";

@@ -192,7 +192,7 @@ def lost_server(company: Company, chance: random.Random) -> None:
         _recover_volume(company, stream, lost_at)
     company.add_master(*company.new_servers(1))
 
-    # If the primary was lost, the advice is to wait until the failover has finished.
+    # During a PostgreSQL failover, `status` says to wait for another member. The pattern matches only after that warning is gone.
     advice.follow(company, advice.await_problem(company, f"^member .* {victim.name}\\b(?!.*wait for another member)"))
     advice.follow(company, advice.await_problem(company, f"^node {victim.name} .*`"))
 

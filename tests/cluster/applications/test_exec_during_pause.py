@@ -1,4 +1,4 @@
-"""On Debian 12, a `docker exec` that starts with a pause keeps Docker from resuming the container: see blocked_execs.h."""
+"""On Debian 12, pausing a container while a `docker exec` starts prevents Docker from resuming it: see blocked_execs.h."""
 import os
 
 import pytest
@@ -10,7 +10,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
 
 IMAGE = f"orca-test/exec-during-pause-{os.getpid()}:1"
 
-# A checkpoint pauses the service only if its files change.
+# The service writes continuously, because a checkpoint pauses it only if its files change.
 SERVICE = f"""[[service]]
 name = "db"
 image = "{IMAGE}"
@@ -20,7 +20,7 @@ stop_signal = "SIGKILL"
 deploy = {{ checkpoint = true, min_ready = "0s" }}
 """
 
-# Makes the race certain: an exec in the service's container waits for the pause, and then skips runc's check for it.
+# This runc wrapper forces the race: it delays an exec until the service's container is paused, and then runs it with --ignore-paused.
 RUNC = """#!/bin/bash
 case " $* " in
 *" exec "*" $(cat /run/container) ")

@@ -175,9 +175,10 @@ def test_a_member_without_volumes_waits_for_its_node_until_it_is_replaced(db):
         assert [(i["state"], i["node"]) for i in db.detail()["instances"] if i["member"] == lost] == [("lost", "n3")]
 
         warning = "No other member is ready, so the node may have the only copy of the data"
-        db.sh(3 - lost, "touch /data/sick")
+        survivor, = {1, 2} - {lost}
+        db.sh(survivor, "touch /data/sick")
         wait_for(lambda: warning in db.c.ctl("status").stdout, 30, every=0.2, message="status warns against the remedy")
-        db.sh(3 - lost, "rm /data/sick")
+        db.sh(survivor, "rm /data/sick")
         wait_for(lambda: warning not in db.c.ctl("status").stdout, 30, every=0.2, message="the warning is gone")
 
         db.c.ctl("member", "replace", db.name, str(lost), "-y")
