@@ -6,6 +6,7 @@
 #include "common/log.h"
 #include "orca-agent/containers/operation.h"
 #include "orca-agent/volumes/seed_revert.h"
+#include "orca-agent/volumes/volume_pause.h"
 
 void agent_docker_do(struct container_context *ctx, const struct agent_action *act) {
   switch (act->kind) {
@@ -71,6 +72,9 @@ static void on_event(void *arg, const json_t *event) {
   if (!docker_parse_event(event, &ctx->agent->self, &ev))
     return;
 
+  if (ev.what == AGENT_CE_PAUSE && volume_pause_includes(ctx->volumes, ev.container_id))
+    return;
+
   if (ev.what == AGENT_CE_DIE && ev.exit_code)
     seed_revert_after_failure(ctx->volumes, ev.container_id);
   agent_event(ctx->agent, &ev);
@@ -80,8 +84,8 @@ void agent_docker_start(struct container_context *ctx) {
   static const struct docker_link_ops ops = {.up = on_up, .down = on_down, .event = on_event};
   char filters[512];
   snprintf(filters, sizeof filters,
-           "{\"type\":[\"container\"],\"event\":[\"start\",\"die\",\"oom\",\"destroy\"],\"label\":[\"" AGENT_LABEL_CLUSTER "=%s\",\"" AGENT_LABEL_NODE
-           "=%s\"]}",
+           "{\"type\":[\"container\"],\"event\":[\"start\",\"die\",\"oom\",\"destroy\",\"pause\",\"unpause\"],\"label\":[\"" AGENT_LABEL_CLUSTER
+           "=%s\",\"" AGENT_LABEL_NODE "=%s\"]}",
            ctx->agent->self.cluster_id, ctx->agent->self.node);
   docker_link_start(ctx->agent->docker, filters, &ops, ctx);
 }

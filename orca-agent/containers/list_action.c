@@ -51,6 +51,12 @@ static void listing_part(struct listing *l) {
   free(l);
 }
 
+/* A container that is paused for a volume copy stays ready, so that its requests wait instead of failing. */
+static void mark_volume_pauses(struct listing *l) {
+  for (size_t n = 0; n < l->container_count; n++)
+    l->containers[n].paused_for_copy = l->containers[n].paused && volume_pause_includes(l->ctx->volumes, l->containers[n].id);
+}
+
 static void on_containers(void *arg, const struct docker_reply *reply) {
   struct listing *l = arg;
   struct err err;
@@ -63,6 +69,7 @@ static void on_containers(void *arg, const struct docker_reply *reply) {
     subpath_holds_remove_leftovers(l->ctx, reply->json);
     volume_holds_remove_leftovers(l->ctx->volumes, reply->json);
     volume_pauses_remove_leftovers(l->ctx->volumes, reply->json);
+    mark_volume_pauses(l);
   }
   listing_part(l);
 }

@@ -131,6 +131,7 @@ struct agent_instance {
   bool delay_restored; /* next_try is an earlier process's: this one may inspect the container before that */
   int64_t run_since;   /* mono */
   unsigned stop_tries, address_tries;
+  unsigned pause_reports; /* consecutive reports by Docker of a pause outside orca, up to AGENT_PAUSE_REPORTS */
   uint32_t restarts;
   int32_t last_exit; /* exit code of the last exit */
   bool last_oom;
@@ -261,7 +262,7 @@ enum agent_event_kind {
   AGENT_EV_TICK,
 };
 
-enum agent_container_event { AGENT_CE_START, AGENT_CE_DIE, AGENT_CE_OOM, AGENT_CE_DESTROY };
+enum agent_container_event { AGENT_CE_START, AGENT_CE_DIE, AGENT_CE_OOM, AGENT_CE_DESTROY, AGENT_CE_PAUSE, AGENT_CE_UNPAUSE };
 
 struct agent_found_network {
   char name[AGENT_NAME_MAX], project[64];

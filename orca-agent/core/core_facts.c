@@ -22,11 +22,16 @@ static int64_t past_time(const struct agent_step *s, int64_t ns) {
   return ns > s->now.wall_ms * NS_PER_MS + CLOCK_SLACK ? 0 : ns;
 }
 
+static void request_list_soon(struct agent_step *s) {
+  if (s->core->compare_at > s->now.mono_ns + NS_PER_SEC)
+    s->core->compare_at = s->now.mono_ns + NS_PER_SEC;
+}
+
 static void clear_container(struct agent_instance *i) {
   i->c = (struct agent_container){.state = AGENT_C_NONE};
   i->verdict.known = i->sidecars_ran = i->rejoins = false;
   i->recreate = i->restart_wanted = i->forced_restart = i->restart_timed_out = false; /* they applied to the removed container */
-  i->stop_tries = i->address_tries = 0;
+  i->stop_tries = i->address_tries = i->pause_reports = 0;
 }
 
 /* Records an exit and requests the container's last log lines, which are read while it restarts. */
@@ -77,7 +82,7 @@ static void on_exited(struct agent_step *s, struct agent_instance *i, int32_t co
     snprintf(i->ended_by, sizeof i->ended_by, "exit code %" PRId32 "%s", code, oom ? ", out of memory" : "");
   record_end(s, i, at_ns);
   i->verdict.known = false;
-  i->stop_tries = i->address_tries = 0;
+  i->stop_tries = i->address_tries = i->pause_reports = 0;
   i->changed_seq = s->core->seq;
   i->status_seq = ++s->core->status_seq;
   bool wanted = i->want == AGENT_WANT_RUN || i->want == AGENT_WANT_KEEP;
@@ -107,6 +112,16 @@ void agent_instance_docker_down(struct agent_step *s, struct agent_instance *i) 
   i->log_tail_ns = 0;
 }
 
+static void count_pause_reports(struct agent_step *s, struct agent_instance *i, const struct agent_container *found) {
+  if (!found->paused)
+    i->pause_reports = 0;
+  else if (!found->paused_for_copy && i->pause_reports < AGENT_PAUSE_REPORTS)
+    i->pause_reports++;
+
+  if (i->pause_reports && i->pause_reports < AGENT_PAUSE_REPORTS)
+    request_list_soon(s);
+}
+
 void agent_instance_listed(struct agent_step *s, struct agent_instance *i, const struct agent_container *found) {
   bool first = s->core->list_seq >= i->changed_seq;
   if (i->op != AGENT_OP_NONE || !first)
@@ -120,11 +135,13 @@ void agent_instance_listed(struct agent_step *s, struct agent_instance *i, const
   }
   bool same =
       strcmp(i->c.id, found->id) == 0 && i->c.state == found->state && (found->state != AGENT_C_RUNNING || strcmp(i->c.address, found->address) == 0);
-  if (same)
-    return;
-  /* The list lacks the exit code, start time and labels: inspect the container. */
   if (strcmp(i->c.id, found->id) != 0)
     clear_container(i);
+  count_pause_reports(s, i, found);
+  if (same)
+    return;
+
+  /* The list lacks the exit code, start time and labels: inspect the container. */
   agent_copy(i->c.id, sizeof i->c.id, found->id);
   agent_copy(i->c.network, sizeof i->c.network, found->network);
   i->fixed_address = found->fixed_address;
@@ -166,6 +183,8 @@ static void on_inspected(struct agent_step *s, struct agent_instance *i, const s
   i->c = *c;
   i->c.detailed = true;
   i->fixed_address = c->fixed_address;
+  if (!i->pause_reports) /* a list must confirm the pause */
+    count_pause_reports(s, i, c);
   bool new_run = c->started_ns != before.started_ns || strcmp(c->id, before.id) != 0;
   bool began = agent_instance_is_job(i) && agent_instance_is_of_assigned(i) && !i->ran &&
                c->started_ns; /* the job's container has started, even if the start request failed */
@@ -262,8 +281,7 @@ static void on_started(struct agent_step *s, struct agent_instance *i, const str
     return;
   }
   /* Two agents may have created the network at the same time; the comparison removes the second one. */
-  if (s->core->compare_at > s->now.mono_ns + NS_PER_SEC)
-    s->core->compare_at = s->now.mono_ns + NS_PER_SEC;
+  request_list_soon(s);
   /* Docker keeps a container that failed to start, with its error: remove and create it again. */
   i->recreate = true;
   i->fixed_address_taken = strstr(ev->text, "Address already in use") != NULL; /* a port's error has it in lower case */
@@ -430,6 +448,13 @@ void agent_instance_container_event(struct agent_step *s, struct agent_instance 
     break;
   case AGENT_CE_OOM:
     on_oom(s, i, ev);
+    break;
+  case AGENT_CE_PAUSE:
+    request_list_soon(s);
+    break;
+  case AGENT_CE_UNPAUSE:
+    if (i->pause_reports)
+      request_list_soon(s);
     break;
   case AGENT_CE_DIE:
     on_died(s, i, ev);

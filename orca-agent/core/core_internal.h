@@ -6,6 +6,8 @@
 #include "orca-agent/core/core.h"
 
 #define AGENT_LOST_RETRY NS_PER_SEC /* delay before checking whether an unanswered operation took place */
+/* An instance is not ready after this many reports that its container is paused. A single report may predate the end of a pause for a volume copy. */
+#define AGENT_PAUSE_REPORTS 2u
 
 struct agent_step {
   struct agent_core *core;

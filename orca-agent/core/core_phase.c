@@ -8,6 +8,12 @@
 #include "orca-agent/core/core_internal.h"
 #include "orca-agent/core/probes.h"
 
+#define PAUSED_REASON "the container is paused in Docker"
+
+static bool is_paused(const struct agent_instance *i) {
+  return i->pause_reports == AGENT_PAUSE_REPORTS;
+}
+
 void agent_instance_refresh_ready(struct agent_step *s, struct agent_instance *i) {
   bool running = i->phase == MODEL__PHASE__PHASE_RUNNING;
   bool started = running, ready;
@@ -20,7 +26,9 @@ void agent_instance_refresh_ready(struct agent_step *s, struct agent_instance *i
     ready = started;
   /* The revision of a deleted service is gone before its last instances are, and with it what they are probed for. */
   bool unknown = i->assigned && !agent_instance_spec(i);
-  ready = ready && (i->ready || !unknown) && agent_sidecars_complete(s->core, i, why);
+  /* One report of a pause does not end readiness, but prevents it from beginning, for example after a restart of the agent. */
+  bool blocked_by_pause = i->ready ? is_paused(i) : i->pause_reports > 0;
+  ready = ready && !blocked_by_pause && (i->ready || !unknown) && agent_sidecars_complete(s->core, i, why);
   if (ready == i->ready && started == i->started)
     return;
   if (ready && !i->ready) {
@@ -28,7 +36,7 @@ void agent_instance_refresh_ready(struct agent_step *s, struct agent_instance *i
     if (!*i->sidecar)
       agent_add_event(s, i, "instance.ready", "info", "ready");
   } else if (!ready && i->ready && running) {
-    agent_add_event(s, i, "instance.unready", "warn", "%s", i->verdict.reason);
+    agent_add_event(s, i, "instance.unready", "warn", "%s", is_paused(i) ? PAUSED_REASON : i->verdict.reason);
   }
   i->ready = ready;
   i->started = started;
@@ -61,6 +69,11 @@ void agent_instance_set_phase(struct agent_step *s, struct agent_instance *i, Mo
 }
 
 void agent_instance_set_running(struct agent_step *s, struct agent_instance *i) {
+  if (is_paused(i)) {
+    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_RUNNING, PAUSED_REASON ": run `docker unpause %.12s` on %s", i->c.id, s->core->node);
+    return;
+  }
+
   const char *why = "";
   char sidecar[160];
   if (agent_has_startup(i) || agent_has_readiness(i)) {

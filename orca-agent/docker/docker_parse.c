@@ -183,6 +183,7 @@ int docker_parse_list(const json_t *json, const struct docker_self *self, struct
     read_labels(json_object_get(one, "Labels"), self, c);
     read_volumes(json_object_get(one, "Mounts"), c);
     c->state = state_of(json_text(one, "State"));
+    c->paused = strcmp(json_text(one, "State"), "paused") == 0;
     read_network(json_object_get(json_object_get(one, "NetworkSettings"), "Networks"), json_text(json_object_get(one, "HostConfig"), "NetworkMode"),
                  c);
     n++;
@@ -223,6 +224,7 @@ int docker_parse_inspect(const json_t *json, const struct docker_self *self, str
   read_exposed(json_object_get(json_object_get(json, "Config"), "ExposedPorts"), &c);
   read_stop_grace(json_object_get(json_object_get(json, "Config"), "StopTimeout"), &c);
   c.state = state_of(json_text(state, "Status"));
+  c.paused = strcmp(json_text(state, "Status"), "paused") == 0;
   c.started_ns = docker_parse_time(json_text(state, "StartedAt"));
   c.finished_ns = docker_parse_time(json_text(state, "FinishedAt"));
   json_int_t code = json_int(state, "ExitCode");
@@ -282,7 +284,8 @@ bool docker_parse_event(const json_t *json, const struct docker_self *self, stru
   static const struct {
     const char *action;
     enum agent_container_event what;
-  } actions[] = {{"start", AGENT_CE_START}, {"die", AGENT_CE_DIE}, {"oom", AGENT_CE_OOM}, {"destroy", AGENT_CE_DESTROY}};
+  } actions[] = {{"start", AGENT_CE_START},     {"die", AGENT_CE_DIE},     {"oom", AGENT_CE_OOM},
+                 {"destroy", AGENT_CE_DESTROY}, {"pause", AGENT_CE_PAUSE}, {"unpause", AGENT_CE_UNPAUSE}};
   const json_t *actor = json_object_get(json, "Actor"), *attributes = json_object_get(actor, "Attributes");
   const char *id = json_text(actor, "ID");
   json_int_t at = json_int(json, "timeNano");

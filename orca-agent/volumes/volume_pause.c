@@ -21,6 +21,7 @@
 #define QUICK (60 * NS_PER_SEC)
 #define DEFAULT_LIMIT_MS UINT64_C(10000)
 #define START_MARGIN (10 * NS_PER_SEC) /* for the tool's container to start, and to undo the pause */
+#define STUCK_AFTER (60 * NS_PER_SEC)  /* an overdue pause is then reported like a pause outside orca */
 #define OVERDUE_INTERVAL NS_PER_SEC
 #define BLOCKED_EXEC_SECONDS 2     /* `runc exec` normally exits within 100 ms, once the command has started */
 #define LABEL_PAUSED "orca.paused" /* of the tool's container: the ids, with a space after each */
@@ -75,11 +76,20 @@ static void answer(struct volume_pause *p, enum err_code code) {
 
 static void start_queued(struct volume_context *ctx);
 
-int64_t volume_pause_left(const struct volume_context *ctx, const char *container) {
+static int64_t time_left(const struct volume_context *ctx, const char *container, int64_t margin) {
+  int64_t now = loop_now(ctx->agent->loop);
   for (struct volume_pause *p = ctx->pauses; p && *container; p = p->next)
-    if (p->state != OVER && p->until > loop_now(ctx->agent->loop) && strstr(buf_str(&p->paused), container))
-      return p->until - loop_now(ctx->agent->loop);
+    if (p->state != OVER && p->until + margin > now && strstr(buf_str(&p->paused), container))
+      return p->until + margin - now;
   return 0;
+}
+
+int64_t volume_pause_left(const struct volume_context *ctx, const char *container) {
+  return time_left(ctx, container, 0);
+}
+
+bool volume_pause_includes(const struct volume_context *ctx, const char *container) {
+  return time_left(ctx, container, STUCK_AFTER) > 0;
 }
 
 /* ---- the end ---- */

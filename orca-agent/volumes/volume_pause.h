@@ -21,6 +21,8 @@ void volume_pause_answer(struct volume_context *ctx, struct bus_call *call, cons
 void volume_pause_end(struct volume_context *ctx, const char *operation); /* nobody needs it any more */
 /* For how long the container may still be paused, in ns; 0: it is not, and is not about to be. */
 int64_t volume_pause_left(const struct volume_context *ctx, const char *container);
+/* Returns whether the container belongs to a pause in progress. A pause that is a minute overdue does not count. */
+bool volume_pause_includes(const struct volume_context *ctx, const char *container);
 void volume_pauses_remove_leftovers(struct volume_context *ctx,
                                     const json_t *containers); /* of GET /containers/json: the tools of an earlier process */
 void volume_pauses_close(struct volume_context *ctx);          /* after Docker's calls have ended; the tools end by themselves */

@@ -178,6 +178,8 @@ def test_pauses_fail_no_probe_request_or_command_and_end_without_the_agent():
     probe = "{ path = \"/page\", interval_secs = 1, timeout_secs = 1, failure_threshold = 1 }"
     more = f'{BUSY}\nport = 8080\ndomain = "db.test"\nreadiness = {probe}\nliveness = {probe}\nstandby = {{ max_pause = "4s" }}'
     with orca.Cluster() as c:
+        c.deploy("other", f'[[service]]\nname = "idle"\nimage = "{orca.APP}"\n[service.deploy]\nmin_ready = "100ms"\n')
+        idle = c.instances("idle")[0]["container_id"]
         n2 = c.join("n2")
         deploy_on(c, "n1", service(more))
         print("pauses:", [copied(c)["pause_ms"] for _ in range(3)])
@@ -187,6 +189,8 @@ def test_pauses_fail_no_probe_request_or_command_and_end_without_the_agent():
             while True:
                 wait_for(lambda: paused(c), 30, every=0.005, message="a pause")
                 with frozen(daemon):
+                    for command in ("pause", "unpause"):  # makes the agent list its containers during the pause
+                        docker(command, idle)
                     time.sleep(1)
                     if paused(c):
                         wait_for(lambda: not paused(c), 30, message=f"the pause ends without the {daemon}")
@@ -202,6 +206,7 @@ def test_pauses_fail_no_probe_request_or_command_and_end_without_the_agent():
                 copied(c)
         assert requests.ok and not requests.failed
         assert [i["restarts"] for i in c.instances("db")] == [0]
+        assert "paused in Docker" not in c.api("GET", "/api/v1/events?project=shop&since=1h").text
         wait_for(lambda: paused(c), 30, every=0.005, message="a pause")
         c.kill("agent")
         wait_for(lambda: not paused(c), 30, message="the pause ends after the agent was killed")

@@ -1,4 +1,4 @@
-/* What ends, or is said to have failed, is started again: at once, then later and later. */
+/* What ends, or is said to have failed, is started again: at once, then later and later. A paused container is not restarted. */
 #include "tests/unit/agent/core/core_rig.h"
 
 /* It ends; what Docker says of that is given to the core by the caller. */
@@ -267,6 +267,82 @@ static void test_a_late_restart_keeps_a_long_running_container(void **state) {
   rig_finish();
 }
 
+static void set_paused(const struct agent_instance *i, bool paused) {
+  rig.containers[0].paused = paused;
+  enum agent_container_event what = paused ? AGENT_CE_PAUSE : AGENT_CE_UNPAUSE;
+  rig_step(&(struct agent_event){.kind = AGENT_EV_CONTAINER, .what = what, .container_id = i->c.id, .time_ns = rig_wall_ns()});
+}
+
+static void test_a_paused_container_is_not_ready_and_is_not_restarted(void **state) {
+  (void)state;
+  const struct agent_instance *i = rig_running();
+  assert_true(i->ready);
+
+  set_paused(i, true);
+  rig_run_for(3);
+  assert_false(i->ready);
+  assert_non_null(strstr(i->reason, "docker unpause"));
+
+  rig_run_for(100);
+  assert_false(i->ready);
+
+  set_paused(i, false);
+  rig_run_for(2);
+  assert_true(i->ready);
+  assert_string_equal(i->reason, "");
+  assert_int_equal(rig.starts, 1);
+  rig_finish();
+}
+
+static void test_a_pause_in_a_single_list_is_ignored(void **state) {
+  (void)state;
+  const struct agent_instance *i = rig_running();
+  int64_t ready_since_ms = i->ready_since_ms;
+
+  rig.containers[0].paused = true;
+  while (!i->pause_reports)
+    assert_true(rig_advance(rig.now + 2 * AGENT_COMPARE_EVERY));
+  rig.containers[0].paused = false;
+
+  rig_run_for(100);
+  assert_true(i->ready);
+  assert_int_equal(i->ready_since_ms, ready_since_ms);
+  rig_finish();
+}
+
+static void test_a_pause_for_a_copy_does_not_change_readiness(void **state) {
+  (void)state;
+  const struct agent_instance *i = rig_running();
+
+  rig.containers[0].paused = rig.containers[0].paused_for_copy = true;
+  rig_run_for(100);
+  assert_true(i->ready);
+
+  rig.containers[0].paused_for_copy = false;
+  rig_run_for(40);
+  assert_false(i->ready);
+
+  rig.containers[0].paused_for_copy = true;
+  rig_run_for(100);
+  assert_false(i->ready);
+  rig_finish();
+}
+
+static void test_a_new_agent_never_reports_a_paused_container_as_ready(void **state) {
+  (void)state;
+  set_paused(rig_running(), true);
+  rig_run_for(3);
+
+  rig_replace_agent();
+  rig_assign_all();
+  const struct agent_instance *i = agent_core_find(&rig.core, "shop/api.1");
+  for (int64_t until = rig.now + 5 * NS_PER_SEC; rig_advance(until);)
+    assert_false(i->ready);
+
+  assert_non_null(strstr(i->reason, "docker unpause"));
+  rig_finish();
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_first_crash_restarts_immediately),
@@ -281,6 +357,10 @@ int main(void) {
       cmocka_unit_test(test_a_late_restart_does_not_repeat_a_completed_run),
       cmocka_unit_test(test_a_graceful_stop_is_not_a_completed_run),
       cmocka_unit_test(test_a_late_restart_keeps_a_long_running_container),
+      cmocka_unit_test(test_a_paused_container_is_not_ready_and_is_not_restarted),
+      cmocka_unit_test(test_a_pause_in_a_single_list_is_ignored),
+      cmocka_unit_test(test_a_pause_for_a_copy_does_not_change_readiness),
+      cmocka_unit_test(test_a_new_agent_never_reports_a_paused_container_as_ready),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
