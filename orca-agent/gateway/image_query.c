@@ -34,8 +34,11 @@ struct query {
 static void ask_next(struct query *q);
 
 static void finish(struct query *q) {
-  if (q->call && !q->agent->closing)
+  if (q->agent->closing)
+    reply_error(&q->call, ERR_UNAVAILABLE, "the agent is shutting down");
+  else if (q->call)
     bus_reply(q->call, NODE_REPLY(IMAGES, .images = q->answer));
+
   for (size_t n = 0; n < q->count; n++)
     docker_auth_fini(&q->list[n].login);
   pb_free(q->answer);

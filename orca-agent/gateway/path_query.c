@@ -80,8 +80,11 @@ static void examine_rest(struct query *q) {
     add_state(q, STATE(UNKNOWN));
   }
 
-  if (q->call && !q->agent->closing)
+  if (q->agent->closing)
+    reply_error(&q->call, ERR_UNAVAILABLE, "the agent is shutting down");
+  else if (q->call)
     bus_reply(q->call, NODE_REPLY(FOUND_PATHS, .found_paths = q->reply));
+
   pb_free(q->request);
   pb_free(q->reply);
   free(q);
