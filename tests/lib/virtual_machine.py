@@ -14,7 +14,8 @@ from orca import ROOT, wait_for
 from systemd_node import Machine, Network, host_docker
 
 BOOT_SECONDS = 600
-KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 mitigations=off"  # the mitigations make emulated system calls very slow
+# Log level 7 prints the call traces of blocked tasks. The mitigations make emulated system calls very slow.
+KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 quiet loglevel=7 net.ifnames=0 mitigations=off"
 _numbers = itertools.count(1)
 
 
@@ -89,7 +90,7 @@ class VirtualMachine(Machine):
         try:
             wait_for(is_up, BOOT_SECONDS, every=3, message=f"{self.name} has booted")
         except AssertionError as error:
-            raise AssertionError(f"{error}\n{self.console.read_text(errors='replace')[-3000:]}") from None
+            raise AssertionError(f"{error}\n{self.console.read_text(errors='replace')[-8000:]}") from None
 
     def cut_power(self) -> None:
         """What its kernel has not written to the disk is lost."""
