@@ -12,7 +12,7 @@ from backups import PROGRAMS, container, in_background, local, read, service, se
 from file_trees import small_disk
 from orca import BIN, Cluster, busybox_image, docker, docker_get, wait_for
 from servers.private_docker import PrivateDocker
-from volume_users import deploy_on, inspect
+from volume_users import deploy_on, inspect, shell
 
 IMAGE = f"orca-test/volume-snapshots-{os.getpid()}:1"
 MIB = 1 << 20
@@ -183,17 +183,17 @@ def test_a_checkpoint_beside_a_backup_a_standby_copy_and_a_move(cluster):
     c.join("n2")
     (c.infra / "cluster.toml").write_text(settings(local(c.dir / "disk")))
     deploy_on(c, "n1", replicated(1))
-    write(c, "old")
+    shell(c, "echo old >/data/words")  # `orcactl exec` waits during a standby sync's pause, while `docker exec` fails
     with in_background(c, "backup", "create", "shop/db") as backup:
         c.deploy("shop", replicated(2))
         assert backup.wait(120) == 0, backup.stdout.read()
 
-    write(c, "new")
+    shell(c, "echo new >/data/words")
     c.ctl("volume", "move", "shop/data", "n2", "--yes", timeout=120)
     assert "run `orcactl volume move shop/data n1` first" in roll_back(c, check=False).stderr
     c.ctl("volume", "move", "shop/data", "n1", "--yes", timeout=120)
     roll_back(c)
-    assert read(c) == "old"
+    assert shell(c, "cat /data/words") == "old"
     wait_for(lambda: [(copy / "words").read_text() for copy in copies(c, "standby")] == ["old\n"], 90, every=1)
 
 
