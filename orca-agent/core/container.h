@@ -62,8 +62,8 @@ struct agent_container {
   uint8_t restart; /* Model__RestartPolicy by its label */
   bool stops_on_partition, has_standby;
   enum agent_cstate state;
-  bool paused;          /* when it was listed or inspected */
-  bool paused_for_copy; /* by the agent; set only in a list */
+  bool paused;          /* Docker reported the state "paused" in the list or inspection */
+  bool paused_for_copy; /* the agent paused it to copy a volume; only lists set this field */
   bool host_network;
   char network[AGENT_NAME_MAX];              /* the network it was created on */
   char address[46];                          /* on that network; "" when it has none */

@@ -183,7 +183,7 @@ static void on_inspected(struct agent_step *s, struct agent_instance *i, const s
   i->c = *c;
   i->c.detailed = true;
   i->fixed_address = c->fixed_address;
-  if (!i->pause_reports) /* a list must confirm the pause */
+  if (!i->pause_reports) /* an inspection cannot recognize a pause for a volume copy, so it counts only as the first report */
     count_pause_reports(s, i, c);
   bool new_run = c->started_ns != before.started_ns || strcmp(c->id, before.id) != 0;
   bool began = agent_instance_is_job(i) && agent_instance_is_of_assigned(i) && !i->ran &&

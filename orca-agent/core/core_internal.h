@@ -6,7 +6,8 @@
 #include "orca-agent/core/core.h"
 
 #define AGENT_LOST_RETRY NS_PER_SEC /* delay before checking whether an unanswered operation took place */
-/* An instance is not ready after this many reports that its container is paused. A single report may predate the end of a pause for a volume copy. */
+/* An instance becomes unready when Docker has reported its container as paused this many times in a row. One report is not enough: the response
+ * may be stale, and show a pause for a volume copy that has since ended. */
 #define AGENT_PAUSE_REPORTS 2u
 
 struct agent_step {

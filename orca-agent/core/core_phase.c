@@ -26,7 +26,8 @@ void agent_instance_refresh_ready(struct agent_step *s, struct agent_instance *i
     ready = started;
   /* The revision of a deleted service is gone before its last instances are, and with it what they are probed for. */
   bool unknown = i->assigned && !agent_instance_spec(i);
-  /* One report of a pause does not end readiness, but prevents it from beginning, for example after a restart of the agent. */
+  /* A ready instance stays ready until Docker confirms the pause. An unready one stays unready from the first report, so a restarted agent never
+   * marks a paused container as ready. */
   bool blocked_by_pause = i->ready ? is_paused(i) : i->pause_reports > 0;
   ready = ready && !blocked_by_pause && (i->ready || !unknown) && agent_sidecars_complete(s->core, i, why);
   if (ready == i->ready && started == i->started)

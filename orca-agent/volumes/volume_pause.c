@@ -21,7 +21,7 @@
 #define QUICK (60 * NS_PER_SEC)
 #define DEFAULT_LIMIT_MS UINT64_C(10000)
 #define START_MARGIN (10 * NS_PER_SEC) /* for the tool's container to start, and to undo the pause */
-#define STUCK_AFTER (60 * NS_PER_SEC)  /* an overdue pause is then reported like a pause outside orca */
+#define STUCK_AFTER (60 * NS_PER_SEC)  /* a pause that exceeds its deadline by this much makes the instance unready */
 #define OVERDUE_INTERVAL NS_PER_SEC
 #define BLOCKED_EXEC_SECONDS 2     /* `runc exec` normally exits within 100 ms, once the command has started */
 #define LABEL_PAUSED "orca.paused" /* of the tool's container: the ids, with a space after each */

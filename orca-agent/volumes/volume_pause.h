@@ -21,7 +21,7 @@ void volume_pause_answer(struct volume_context *ctx, struct bus_call *call, cons
 void volume_pause_end(struct volume_context *ctx, const char *operation); /* nobody needs it any more */
 /* For how long the container may still be paused, in ns; 0: it is not, and is not about to be. */
 int64_t volume_pause_left(const struct volume_context *ctx, const char *container);
-/* Returns whether the container belongs to a pause in progress. A pause that is a minute overdue does not count. */
+/* Returns whether the agent has paused the container for a volume copy, or is about to. Returns false from 60 s after the deadline of the pause. */
 bool volume_pause_includes(const struct volume_context *ctx, const char *container);
 void volume_pauses_remove_leftovers(struct volume_context *ctx,
                                     const json_t *containers); /* of GET /containers/json: the tools of an earlier process */

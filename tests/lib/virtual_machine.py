@@ -14,7 +14,7 @@ from orca import ROOT, wait_for
 from systemd_node import Machine, Network, host_docker
 
 BOOT_SECONDS = 600
-# Log level 7 prints the call traces of blocked tasks. The mitigations make emulated system calls very slow.
+# loglevel=7 makes the kernel print the call traces of hung tasks. CPU vulnerability mitigations are off because they slow down emulated system calls.
 KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 quiet loglevel=7 net.ifnames=0 mitigations=off"
 _numbers = itertools.count(1)
 

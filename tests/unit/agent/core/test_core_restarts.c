@@ -1,4 +1,4 @@
-/* What ends, or is said to have failed, is started again: at once, then later and later. A paused container is not restarted. */
+/* The agent restarts a container that exits or fails its liveness probe, with exponential backoff. It reports a paused container as not ready. */
 #include "tests/unit/agent/core/core_rig.h"
 
 /* It ends; what Docker says of that is given to the core by the caller. */
