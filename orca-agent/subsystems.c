@@ -355,6 +355,7 @@ static int open_containers(struct subsystems *all, struct err *err) {
   containers->gateway = all->gateway;
   containers->balancer = all->balancer;
   containers->egress = all->egress;
+  containers->docker_chains = all->docker_chains;
   containers->cleaner = all->cleaner;
   containers->image_volumes = all->volumes.image_volumes;
   containers->assets = assets_open(agent);

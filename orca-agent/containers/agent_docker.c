@@ -5,6 +5,7 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "orca-agent/containers/operation.h"
+#include "orca-agent/network/docker_chains.h"
 #include "orca-agent/volumes/seed_revert.h"
 #include "orca-agent/volumes/volume_pause.h"
 
@@ -52,6 +53,8 @@ static void on_up(void *arg, const char *version) {
   ctx->agent->node.has_containerd_store = ctx->agent->node.containerd_store = docker_engine(ctx->agent->docker)->containerd_store;
   ctx->agent->report.node_dirty = true;
   daemon_status(ctx->agent->daemon, "running");
+
+  docker_chains_check(ctx->docker_chains);
   agent_event(ctx->agent, &(struct agent_event){.kind = AGENT_EV_DOCKER_UP});
 }
 

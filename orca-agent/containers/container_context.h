@@ -10,6 +10,7 @@ struct container_context {
   struct gateway *gateway;
   struct balancer *balancer;
   struct egress *egress;
+  struct docker_chains *docker_chains;
   struct assets *assets;
   struct cleaner *cleaner;
   struct fetch_context *fetches;

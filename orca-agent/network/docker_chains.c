@@ -42,7 +42,7 @@ bool docker_chains_are_lost(unsigned misses, bool has_firewalld) {
   return misses >= (has_firewalld ? RELOAD_CHECKS : 1);
 }
 
-static void check(struct docker_chains *chains) {
+void docker_chains_check(struct docker_chains *chains) {
   unsigned present = 0, missing = 0;
   for (unsigned i = 0; i < KNOWN; i++) {
     if (nftables_has_chain(known[i].table, known[i].name))
@@ -68,7 +68,7 @@ static void on_timer(void *arg) {
   bool is_up = docker_is_up(chains->agent->docker);
 
   if (is_up)
-    check(chains);
+    docker_chains_check(chains);
   else if (chains->was_up) /* it may start with other settings */
     expect(chains, 0);
 

@@ -11,6 +11,10 @@
 struct docker_chains *docker_chains_open(struct agent_context *agent);
 void docker_chains_close(struct docker_chains *chains); /* takes NULL */
 
+/* Sets or clears the fault. A timer does this every second. Call it also when Docker connects, so that the next report is correct: a report that
+ * lacks the fault lets a rollout stop an instance that Docker cannot replace. */
+void docker_chains_check(struct docker_chains *chains);
+
 /* Returns whether `misses` consecutive failed checks are a fault. Docker restores its chains within seconds of a firewalld reload. */
 bool docker_chains_are_lost(unsigned misses, bool has_firewalld);
 

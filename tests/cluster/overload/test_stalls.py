@@ -143,11 +143,16 @@ def test_missing_docker_chains_are_reported_before_an_instance_is_stopped(machin
     wait_for(lambda: "systemctl restart docker" in n1.sh("orcactl status", check=False), 15, every=0.2, message="status has the remedy")
     assert "firewall chains are missing" in n1.sh("orcactl doctor 2>&1", check=False)
 
+    n1.sh("timeout 3 orcactl restart mail/web 2>&1", check=False)
+    wait_for(lambda: "firewall chains" in json.dumps(inspect(machines, "mail/web")["rollout"]), 10, every=0.2, message="the rollout says why it waits")
+    assert n3.containers() == before
+
+    # The rollout would stop the instance if the new agent's first report lacked the fault.
     n3.sh("systemctl restart orca-agent")
     wait_for(lambda: "firewall chains are missing" in n3.sh("journalctl -o cat _PID=$(systemctl show -p MainPID --value orca-agent)"), 15, every=0.2)
     wait_for(lambda: "firewall chains are missing" in n1.sh("orcactl status", check=False), 15, every=0.2, message="a new agent finds the fault too")
-    n1.sh("timeout 3 orcactl restart mail/web 2>&1", check=False)
-    wait_for(lambda: "firewall chains" in json.dumps(inspect(machines, "mail/web")["rollout"]), 10, every=0.2, message="the rollout says why it waits")
+    time.sleep(2)
+    assert "firewall chains" in json.dumps(inspect(machines, "mail/web")["rollout"])
     assert n3.containers() == before
 
     n3.sh("systemctl restart docker")
