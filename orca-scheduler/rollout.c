@@ -73,11 +73,16 @@ static bool is_wanted(const struct step *s, const struct rollout_instance *i) {
   return i->revision == s->revision && i->generation == s->generation && !i->leaving;
 }
 
-/* Whether the rollout would have to stop a ready instance whose node cannot start the successor. */
+/* Readiness is not required: a restarted agent reports its instances as waiting until it has listed the containers. */
+static bool may_be_serving(const struct rollout_instance *i) {
+  return i->reported && !i->ended && !i->backing_off && !i->cannot_start;
+}
+
+/* Whether the rollout would have to stop an instance that may be serving, and whose node cannot start the successor. */
 static bool waits_for_node(const struct step *s) {
   for (size_t k = 0; rollout_forbids_overlap(s->policy) && !s->policy->members && k < s->count; k++) {
     const struct rollout_instance *i = &s->list[k];
-    if (i->cannot_restart && i->ready && !i->leaving && keeps_running(i) && !is_wanted(s, i))
+    if (i->cannot_restart && may_be_serving(i) && !i->leaving && keeps_running(i) && !is_wanted(s, i))
       return true;
   }
   return false;

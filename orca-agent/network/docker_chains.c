@@ -88,6 +88,10 @@ struct docker_chains *docker_chains_open(struct agent_context *agent) {
   if (file_read_start(chains->path, text, sizeof text) > 0)
     chains->expected = (unsigned)strtoul(text, NULL, 10);
 
+  /* The first report must include the fault, even if it is sent before Docker connects. */
+  if (chains->expected)
+    docker_chains_check(chains);
+
   loop_timer_in(agent->loop, &chains->timer, CHECK_EVERY);
   return chains;
 }

@@ -11,8 +11,7 @@
 struct docker_chains *docker_chains_open(struct agent_context *agent);
 void docker_chains_close(struct docker_chains *chains); /* takes NULL */
 
-/* Sets or clears the fault. A timer does this every second. Call it also when Docker connects, so that the next report is correct: a report that
- * lacks the fault lets a rollout stop an instance that Docker cannot replace. */
+/* Sets or clears the fault. The check runs every second, and when Docker connects so that the next report is current. */
 void docker_chains_check(struct docker_chains *chains);
 
 /* Returns whether `misses` consecutive failed checks are a fault. Docker restores its chains within seconds of a firewalld reload. */

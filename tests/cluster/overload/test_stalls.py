@@ -147,11 +147,13 @@ def test_missing_docker_chains_are_reported_before_an_instance_is_stopped(machin
     wait_for(lambda: "firewall chains" in json.dumps(inspect(machines, "mail/web")["rollout"]), 10, every=0.2, message="the rollout says why it waits")
     assert n3.containers() == before
 
-    # The rollout would stop the instance if the new agent's first report lacked the fault.
-    n3.sh("systemctl restart orca-agent")
-    wait_for(lambda: "firewall chains are missing" in n3.sh("journalctl -o cat _PID=$(systemctl show -p MainPID --value orca-agent)"), 15, every=0.2)
-    wait_for(lambda: "firewall chains are missing" in n1.sh("orcactl status", check=False), 15, every=0.2, message="a new agent finds the fault too")
-    time.sleep(2)
+    # While Docker is stalled, a new agent sends its first report without the state of the containers.
+    with stopped(n3, "docker"):
+        n3.sh("systemctl restart orca-agent")
+        wait_for(lambda: not inspect(machines, "mail/web")["instances"][0]["ready"], 15, every=0.2, message="the new agent has reported")
+        assert "firewall chains are missing" in n1.sh("orcactl status", check=False)
+
+    wait_for(lambda: inspect(machines, "mail/web")["instances"][0]["ready"], 30, every=0.2, message="the new agent has found the container")
     assert "firewall chains" in json.dumps(inspect(machines, "mail/web")["rollout"])
     assert n3.containers() == before
 

@@ -104,6 +104,37 @@ static void the_last_instance_waits_for_its_replacement(void **state) {
   assert_int_equal(old.action, ROLLOUT_DRAIN);
 }
 
+static void an_instance_that_cannot_restart_stays_unless_it_has_failed(void **state) {
+  (void)state;
+  const struct {
+    struct rollout_instance old;
+    bool stays;
+  } cases[] = {
+      {{.running = true, .ready = true}, true},
+      {{.running = true}, true},
+      {{.detail = "Docker: not connected yet"}, true},
+      {{.ended = true}, false},
+      {{.backing_off = true}, false},
+      {{.cannot_start = true}, false},
+  };
+
+  struct rollout_input in = one_wanted;
+  in.revision = 2;
+  in.policy.stop_first = true;
+
+  for (size_t k = 0; k < sizeof cases / sizeof *cases; k++) {
+    struct rollout rollout = {
+        .state = MODEL__ROLLOUT_STATE__ROLLOUT_COMPLETE, .revision = 1, .generation = 1, .stable_revision = 1, .stable_generation = 1};
+    struct rollout_instance old = cases[k].old;
+    old.number = old.revision = old.generation = 1;
+    old.placed = old.node_exists = old.reported = old.cannot_restart = true;
+
+    struct rollout_output out;
+    rollout_step(&in, &rollout, &old, 1, T0, &out);
+    assert_int_equal(old.action == ROLLOUT_KEEP, cases[k].stays);
+  }
+}
+
 static void nor_while_no_scheduler_is_there(void **state) {
   (void)state;
   struct rollout_input in = one_wanted;
@@ -148,7 +179,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(it_waits_for_days),          cmocka_unit_test(the_last_instance_waits_for_its_replacement),
       cmocka_unit_test(so_does_what_depends_on_it), cmocka_unit_test(nor_while_no_scheduler_is_there),
-      cmocka_unit_test(nor_while_it_is_stopped),
+      cmocka_unit_test(nor_while_it_is_stopped),    cmocka_unit_test(an_instance_that_cannot_restart_stays_unless_it_has_failed),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
