@@ -64,6 +64,19 @@ def docker(*args, check=True):
     return done.stdout.strip()
 
 
+def docker_prune(kind: str, *options: str) -> None:
+    """Docker runs one prune at a time, and tests in other processes use the same Docker."""
+    def try_prune() -> bool:
+        done = subprocess.run(["docker", kind, "prune", "-f", *options], capture_output=True, text=True, check=False, timeout=180)
+        if "a prune operation is already running" in done.stderr:
+            return False
+
+        assert done.returncode == 0, f"docker {kind} prune: {done.stderr.strip()}"
+        return True
+
+    wait_for(try_prune, 60, every=0.2, message="no other prune is running")
+
+
 def _docker_request(method, path):
     """For what all tests do, or do in a loop: each start of `docker` costs 35 ms of processor time."""
     with contextlib.closing(http.client.HTTPConnection("docker")) as connection:

@@ -8,7 +8,7 @@ import time
 import pytest
 from backups import PROGRAMS, backups, container, inside, local, read, service, settings, write
 from docker_images.engine_images import engine_image
-from orca import busybox_image, docker, docker_get, wait_for
+from orca import busybox_image, docker, docker_get, docker_prune, wait_for
 
 BASE, IMAGE = (f"orca-test/{name}-{os.getpid()}:1" for name in ("volume-base", "image-volume"))
 WORDS = "/srv/data/words"
@@ -201,7 +201,7 @@ def guards(c, **filters):
 
 def survives_system_prune(c, name):
     """That command removes the stopped containers, and then the dangling volumes."""
-    docker("container", "prune", "-f", "--filter", f"label=orca.cluster={c.id}")
+    docker_prune("container", "--filter", f"label=orca.cluster={c.id}")
     return docker_get(f"/volumes/{name}") and name not in docker("volume", "ls", "-q", "--filter", "dangling=true")
 
 

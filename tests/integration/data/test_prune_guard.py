@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 import volume_users as users
-from orca import Cluster, destroy_volumes, docker, docker_get, wait_for
+from orca import Cluster, destroy_volumes, docker, docker_get, docker_prune, wait_for
 from servers.private_docker import PrivateDocker
 from volume_users import read, runs_on, service, write
 
@@ -37,8 +37,8 @@ def wait_until_guarded(c, names, run=docker):
 
 def prune(c):
     named_too = ["--all"] if int(docker_get("/version")["Version"].split(".")[0]) >= 23 else []
-    docker("container", "prune", "-f", *own(c))
-    docker("volume", "prune", "-f", *named_too, *own(c))
+    docker_prune("container", *own(c))
+    docker_prune("volume", *named_too, *own(c))
 
 
 def remove(c, volume):
