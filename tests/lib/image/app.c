@@ -4,7 +4,7 @@
  *   IGNORE_TERM=1, ALLOWED_HOST (400 from /healthz for any other Host), STATUS (of what answers with TEXT, 200)
  *   UDP_PORT (it and the next one: each datagram comes back as "HOSTNAME PORT DATAGRAM")
  *   LOG_LINES (how many it writes to its log at first), LOG_LEN (characters of each, 100), LOG_KBPS (kB/s, 0: as fast as it goes), LOG_ERR (every so
- *   many-th goes to stderr): "RUN NUMBER xxx…", RUN being the ms at which it began; then "RUN end"
+ *   many-th goes to stderr): "RUN NUMBER xxx…", RUN being its start time in ns; then "RUN end"
  *
  *   /            TEXT and a line end          /healthz     200, or 503 while unhealthy
  *   /slow?MS     answers after MS             /exit?CODE   ends the process
@@ -181,7 +181,7 @@ static void *write_log(void *arg) {
   long count = number("LOG_LINES", 0), len = number("LOG_LEN", 100), rate = number("LOG_KBPS", 0), err = number("LOG_ERR", 0);
   struct timespec now;
   clock_gettime(CLOCK_REALTIME, &now);
-  long long run = now.tv_sec * 1000LL + now.tv_nsec / 1000000;
+  long long run = now.tv_sec * 1000000000LL + now.tv_nsec; /* replicas can start in the same millisecond */
   if (len < 40 || len >= (long)sizeof line)
     len = 100;
   memset(line, 'x', (size_t)len);
