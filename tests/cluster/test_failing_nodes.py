@@ -15,6 +15,8 @@ from servers.hooks import Hooks
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
 PROMISED_SECONDS = 30
+STORE = "/var/lib/orca/store"
+SECRETS = 50
 CLUSTER = '[cluster]\nname = "test"\n'
 WEB = f'[[service]]\nname = "web"\nimage = "{APP}"\nport = 8080\nstop_grace = "1s"\ndeploy = {{min_ready = "100ms"}}\n'
 
@@ -193,23 +195,49 @@ def leader(m):
     return getattr(m, next(line.split()[0] for line in orcactl(m, "master list").splitlines() if "leader" in line))
 
 
+def wait_for_stores(m):
+    wait_for(lambda: "not connected" not in (said := orcactl(m, "master list", check=False)) and "leader" in said, 60, every=0.5, message="all stores")
+
+
+def write_secrets(m):
+    """Writes 3 MB, which is more than a store reserves. Returns the errors."""
+    output = m.n1.sh(f"for i in $(seq {SECRETS}); do head -c 45000 /dev/urandom | base64 -w0 | orcactl secrets set large$i -p other 2>&1 >/dev/null; done; true", timeout=90)
+    return [line for line in output.splitlines() if line.startswith("orcactl:")]
+
+
+def fill_leader_until_rejected(m):
+    """Returns the master whose disk is full, and the client's errors.
+
+    If the leader first rejects a daemon's write, it transfers its leadership and the client sees no error. The next leader is then tried."""
+    for _ in range(3):
+        full = leader(m)
+        full.sh(f"! cat /dev/zero >{STORE}/ballast")
+        errors = write_secrets(m)
+        if errors:
+            return full, errors
+
+        full.sh(f"rm {STORE}/ballast")
+        wait_for_stores(m)
+        assert leader(m) is not full, "the leader accepted every write on a full disk"
+        assert orcactl(m, "secrets list -p other").count("large") == SECRETS
+    pytest.fail("no leader rejected a client's write")
+
+
 def test_a_leader_with_a_full_disk_lets_another_lead(m):
     """The stores are copied to small disks as a person would do it, with holes. They stay there, and a power cut would empty them."""
-    store = "/var/lib/orca/store"
     for n in m.all:
-        n.sh(f"systemctl stop orca-store && cp -a --sparse=always {store} /root/ && mount -t tmpfs -o size=256m tmpfs {store} && "
-             f"cp -a --sparse=always /root/store/. {store} && systemctl start orca-store && systemctl restart orca-agent")  # in a container, units see no later mounts
-        wait_for(lambda: "not connected" not in (said := orcactl(m, "master list", check=False)) and "leader" in said, 60, every=0.5, message="all stores")
-    full = leader(m)
-    full.sh(f"! cat /dev/zero >{store}/ballast")
-    refused = m.n1.sh("for i in $(seq 50); do head -c 45000 /dev/urandom | base64 -w0 | orcactl secrets set large$i -p other 2>&1 >/dev/null; done | grep ^orcactl:", timeout=90).splitlines()
+        n.sh(f"systemctl stop orca-store && cp -a --sparse=always {STORE} /root/ && mount -t tmpfs -o size=256m tmpfs {STORE} && "
+             f"cp -a --sparse=always /root/store/. {STORE} && systemctl start orca-store && systemctl restart orca-agent")  # in a container, units see no later mounts
+        wait_for_stores(m)
+
+    full, refused = fill_leader_until_rejected(m)
     assert len(refused) <= 3 and f"master {full.name}: " in refused[0], refused
     other = next(n for n in m.all if n is not full)
     assert not re.search(f"{full.name} +leader", other.sh("orcactl master list"))
-    cause = f"node {full.name}: the disk containing {store} is full"
+    cause = f"node {full.name}: the disk containing {STORE} is full"
     wait_for(lambda: cause in other.sh("orcactl status -o json", check=False), PROMISED_SECONDS, every=0.5, message="status names the machine")
     assert not json.loads(full.sh("orcactl status -o json", check=False))["well"]
-    full.sh(f"rm {store}/ballast")
+    full.sh(f"rm {STORE}/ballast")
 
 
 def test_a_removed_node_leaves_status(m):
