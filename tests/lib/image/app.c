@@ -3,8 +3,8 @@
  *   PORT (8080), TEXT (what / says), START_DELAY_MS (before it listens), READY_AFTER_MS (503 from /healthz until then), EXIT_AFTER_MS and EXIT_CODE,
  *   IGNORE_TERM=1, ALLOWED_HOST (400 from /healthz for any other Host), STATUS (of what answers with TEXT, 200)
  *   UDP_PORT (it and the next one: each datagram comes back as "HOSTNAME PORT DATAGRAM")
- *   LOG_LINES (how many it writes to its log at first), LOG_LEN (characters of each, 100), LOG_KBPS (kB/s, 0: as fast as it goes), LOG_ERR (every so
- *   many-th goes to stderr): "RUN NUMBER xxx…", RUN being its start time in ns; then "RUN end"
+ *   LOG_LINES (lines logged at startup), LOG_LEN (line length, 100), LOG_KBPS (kB/s, 0: unlimited), LOG_ERR=N (every Nth line goes to stderr).
+ *   Each line is "RUN NUMBER xxx…", and the last is "RUN end". RUN is the start time in nanoseconds.
  *
  *   /            TEXT and a line end          /healthz     200, or 503 while unhealthy
  *   /slow?MS     answers after MS             /exit?CODE   ends the process
