@@ -3,8 +3,9 @@
  *   PORT (8080), TEXT (what / says), START_DELAY_MS (before it listens), READY_AFTER_MS (503 from /healthz until then), EXIT_AFTER_MS and EXIT_CODE,
  *   IGNORE_TERM=1, ALLOWED_HOST (400 from /healthz for any other Host), STATUS (of what answers with TEXT, 200)
  *   UDP_PORT (it and the next one: each datagram comes back as "HOSTNAME PORT DATAGRAM")
- *   LOG_LINES (lines logged at startup), LOG_LEN (line length, 100), LOG_KBPS (kB/s, 0: unlimited), LOG_ERR=N (every Nth line goes to stderr).
- *   Each line is "RUN NUMBER xxx…", and the last is "RUN end". RUN is the start time in nanoseconds.
+ *   At startup, the service logs LOG_LINES lines at up to LOG_KBPS kB/s (default: unlimited). With LOG_ERR=N, every Nth line goes to stderr.
+ *   Each log line has a run ID (the start time in nanoseconds) and a line number, and is padded with "x" to LOG_LEN characters (default: 100).
+ *   A final log line has the run ID and the word "end".
  *
  *   /            TEXT and a line end          /healthz     200, or 503 while unhealthy
  *   /slow?MS     answers after MS             /exit?CODE   ends the process
