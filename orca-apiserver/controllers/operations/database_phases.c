@@ -166,7 +166,7 @@ bool new_volume_remove(const struct operation_round *round) {
 
   for (const Model__VolumeRecord *volume; work->owns_volume && (volume = api_next(&all));) {
     /* A volume that another service has started to use is no longer the operation's. */
-    if (!volume_exists(volume) || strcmp(volume->name, work->new_volume) != 0 || *volume_first_user(round->cache, volume))
+    if (!volume_needs_removal(volume) || strcmp(volume->name, work->new_volume) != 0 || *volume_first_user(round->cache, volume))
       continue;
 
     struct err err;

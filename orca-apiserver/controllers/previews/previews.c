@@ -202,7 +202,7 @@ static bool remove_volumes(struct previews *p, const char *project) {
   struct volume_edit edit = volume_edit_begin(p->ctx->writer, txn, "apiserver");
   struct err err;
   for (const Model__VolumeRecord *record; (record = api_next(&all)) && !volume_edit_is_full(&edit);)
-    if (volume_exists(record) && volume_remove(&edit, record, 0, &err) < 0)
+    if (volume_needs_removal(record) && volume_remove(&edit, record, 0, &err) < 0)
       log_warn("failed to remove a preview volume", "preview", project, "error", err.msg);
   if (!volume_edit_end(&edit)) {
     storec_txn_free(txn);

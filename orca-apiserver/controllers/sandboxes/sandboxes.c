@@ -63,7 +63,7 @@ static bool remove_volumes(const struct step *s) {
 
   for (const Model__VolumeRecord *volume; (volume = api_next(&all));) {
     left |= volume_exists(volume) || has_reachable_copy(s->ctx->cache, volume);
-    if (!volume_exists(volume) || volume->operation || volume_edit_is_full(&edit))
+    if (!volume_needs_removal(volume) || volume->operation || volume_edit_is_full(&edit))
       continue;
 
     struct err err;

@@ -67,7 +67,8 @@ static int apply_to_all(struct volume_edit *edit, const struct change *c, struct
   bool with_slots = (c->verb == RENAME || c->verb == REMOVE) && !*c->of.slot && !*c->to.slot && !c->copy;
   int rc = record ? apply(edit, c, record, err) : with_slots && err->code != ERR_NOT_FOUND ? 0 : -1;
   while (rc == 0 && with_slots && (record = api_next(&slots)))
-    rc = volume_exists(record) ? apply(edit, c, record, err) : 0;
+    if (c->verb == REMOVE ? volume_needs_removal(record) : volume_exists(record))
+      rc = apply(edit, c, record, err);
   return rc;
 }
 

@@ -114,6 +114,10 @@ const Model__VolumeCopy *volume_abandoned_copy(const Model__VolumeRecord *record
   return NULL;
 }
 
+bool volume_needs_removal(const Model__VolumeRecord *record) {
+  return volume_exists(record) || volume_abandoned_copy(record);
+}
+
 void volume_create(const struct volume_edit *edit, Model__VolumeRecord *record, Model__VolumeStorage storage, Model__VolumeState state) {
   char id[VOLUME_ID_MAX], seed[VOLUME_ID_MAX + 48], hex[17];
   uint8_t hash[32];
