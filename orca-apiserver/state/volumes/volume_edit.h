@@ -34,7 +34,8 @@ void volume_edit_event(struct volume_edit *edit, const Model__VolumeRecord *reco
 /* Removes a volume that is filling. Its node may still finish the copy, so the record remembers it: an unknown copy would make the volume lost. */
 void volume_abandon(const struct volume_edit *edit, Model__VolumeRecord *record);
 const Model__VolumeCopy *volume_abandoned_copy(const Model__VolumeRecord *record); /* NULL: there is none */
-/* Whether a cleanup must call volume_remove(). That includes an abandoned volume, because a late report of its copy would restore it. */
+/* Returns whether the volume exists, or volume_abandon() removed it while its node was still creating it. A cleanup must call volume_remove()
+ * in both cases. Otherwise, the volume reappears when the node reports that it has created it. */
 bool volume_needs_removal(const Model__VolumeRecord *record);
 
 /* Makes a removed volume a new one, with an identity and no current copy. */

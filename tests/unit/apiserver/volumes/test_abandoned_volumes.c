@@ -1,4 +1,5 @@
-/* A volume is abandoned if its instance is removed while the node creates it. Every cleanup must discard its copy, or a late report restores it. */
+/* Tests a race: an instance is removed while its node is still creating its volume, and the node reports the volume after a cleanup has run.
+ * The cleanup must mark the volume's data for deletion, so that the volume does not reappear. */
 #include "tests/unit/apiserver/controllers/backup_world.h"
 
 #include "common/cleanup.h"
@@ -53,7 +54,7 @@ static void report_late(struct world *w, const char *project) {
   api_smap_clear(&seen, free);
 }
 
-static void expect_discarded(struct world *w, const char *project) {
+static void expect_discarded_after_late_report(struct world *w, const char *project) {
   report_late(w, project);
 
   const Model__VolumeRecord *record = new_volume(w, project);
@@ -68,7 +69,7 @@ static void run_cleanup(struct world *w, const struct controller_ops *controller
     run_for(w, 10);
 }
 
-/* Runs one round, and returns whether the volume was already removed. */
+/* Runs the volume cleanup of a database restore once. Returns true if it found nothing to delete. */
 static bool remove_for_operation(struct world *w, bool owns_volume) {
   AUTO_PB Model__Operation *operation = operation_new(&w->api.cache, OPERATION_DB_RESTORE, "admin", T0);
   database_work_init(operation, "shop/db", "shop/restored");
@@ -83,7 +84,7 @@ static bool remove_for_operation(struct world *w, bool owns_volume) {
   return is_removed;
 }
 
-static void a_late_report_restores_the_volume(void **state) {
+static void the_volume_reappears_without_a_cleanup(void **state) {
   put_abandoned(*state, "shop");
   report_late(*state, "shop");
   assert_true(volume_exists(new_volume(*state, "shop")));
@@ -98,7 +99,7 @@ static void removing_all_slots_discards_the_volume(void **state) {
   struct api_request *r = ask(w, "DELETE", "/api/v1/volumes/new?project=shop", "secret", NULL, NULL, NULL);
   assert_int_equal(r->status, 200);
   api_request_unref(r);
-  expect_discarded(w, "shop");
+  expect_discarded_after_late_report(w, "shop");
 }
 
 static void a_database_operation_discards_only_its_own_volume(void **state) {
@@ -109,7 +110,7 @@ static void a_database_operation_discards_only_its_own_volume(void **state) {
   assert_non_null(volume_abandoned_copy(new_volume(w, "shop")));
 
   assert_false(remove_for_operation(w, true));
-  expect_discarded(w, "shop");
+  expect_discarded_after_late_report(w, "shop");
   assert_true(remove_for_operation(w, true));
 }
 
@@ -123,7 +124,7 @@ static void a_removed_preview_discards_its_volume(void **state) {
   put_abandoned(w, "try");
 
   run_cleanup(w, &previews_controller, "try");
-  expect_discarded(w, "try");
+  expect_discarded_after_late_report(w, "try");
 }
 
 static void a_removed_sandbox_discards_its_volume(void **state) {
@@ -138,12 +139,12 @@ static void a_removed_sandbox_discards_its_volume(void **state) {
   put_abandoned(w, SANDBOX);
 
   run_cleanup(w, &sandboxes_controller, SANDBOX);
-  expect_discarded(w, SANDBOX);
+  expect_discarded_after_late_report(w, SANDBOX);
 }
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(a_late_report_restores_the_volume, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(the_volume_reappears_without_a_cleanup, setup, world_teardown),
       cmocka_unit_test_setup_teardown(removing_all_slots_discards_the_volume, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_database_operation_discards_only_its_own_volume, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_removed_preview_discards_its_volume, setup, world_teardown),
