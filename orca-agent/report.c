@@ -141,9 +141,14 @@ static void add_secrets(Model__InstanceStatus *st, const struct agent_instance *
 }
 
 /* The instance stays ready, so only a failed check makes this visible in the cluster's status and alerts. */
-static void add_crash_loop(Model__InstanceStatus *st, const struct agent_instance *sidecar) {
+static void add_sidecar_check(Model__InstanceStatus *st, const struct agent_instance *sidecar) {
+  bool paused = agent_instance_is_paused(sidecar);
+  if (!paused && !sidecar->crash_looping)
+    return;
+
   AUTO_FREE char *name = xasprintf("sidecar-%s", sidecar->sidecar);
-  AUTO_FREE char *reason = xasprintf("the sidecar keeps crashing (%s)", sidecar->ended_by);
+  AUTO_FREE char *reason = paused ? xasprintf("the sidecar is paused in Docker: run `docker unpause %.12s` on %s", sidecar->c.id, st->node)
+                                  : xasprintf("the sidecar keeps crashing (%s)", sidecar->ended_by);
   agent_report_failed_check(st, name, reason);
 }
 
@@ -161,8 +166,7 @@ static void add_sidecars(Model__InstanceStatus *st, const struct agent_core *cor
       one->ended_by = copy_text(sidecar->ended_by);
     st->containers[st->n_containers++] = one;
     st->restarts += sidecar->restarts;
-    if (sidecar->crash_looping)
-      add_crash_loop(st, sidecar);
+    add_sidecar_check(st, sidecar);
   }
 }
 

@@ -10,7 +10,7 @@
 
 #define PAUSED_REASON "the container is paused in Docker"
 
-static bool is_paused(const struct agent_instance *i) {
+bool agent_instance_is_paused(const struct agent_instance *i) {
   return i->pause_reports == AGENT_PAUSE_REPORTS;
 }
 
@@ -28,7 +28,7 @@ void agent_instance_refresh_ready(struct agent_step *s, struct agent_instance *i
   bool unknown = i->assigned && !agent_instance_spec(i);
   /* A ready instance stays ready until Docker confirms the pause. An unready one stays unready from the first report, so a restarted agent never
    * marks a paused container as ready. */
-  bool blocked_by_pause = i->ready ? is_paused(i) : i->pause_reports > 0;
+  bool blocked_by_pause = i->ready ? agent_instance_is_paused(i) : i->pause_reports > 0;
   ready = ready && !blocked_by_pause && (i->ready || !unknown) && agent_sidecars_complete(s->core, i, why);
   if (ready == i->ready && started == i->started)
     return;
@@ -37,7 +37,7 @@ void agent_instance_refresh_ready(struct agent_step *s, struct agent_instance *i
     if (!*i->sidecar)
       agent_add_event(s, i, "instance.ready", "info", "ready");
   } else if (!ready && i->ready && running) {
-    agent_add_event(s, i, "instance.unready", "warn", "%s", is_paused(i) ? PAUSED_REASON : i->verdict.reason);
+    agent_add_event(s, i, "instance.unready", "warn", "%s", agent_instance_is_paused(i) ? PAUSED_REASON : i->verdict.reason);
   }
   i->ready = ready;
   i->started = started;
@@ -70,7 +70,7 @@ void agent_instance_set_phase(struct agent_step *s, struct agent_instance *i, Mo
 }
 
 void agent_instance_set_running(struct agent_step *s, struct agent_instance *i) {
-  if (is_paused(i)) {
+  if (agent_instance_is_paused(i)) {
     agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_RUNNING, PAUSED_REASON ": run `docker unpause %.12s` on %s", i->c.id, s->core->node);
     return;
   }

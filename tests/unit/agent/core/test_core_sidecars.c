@@ -68,14 +68,14 @@ static void test_crash_of_a_sidecar_restarts_it_alone(void **state) {
   rig_finish();
 }
 
-static bool reports_crash_loop(void) {
+static bool sidecar_check_fails(void) {
   AUTO_PB Model__InstanceStatus *status = report_instance(&rig.core, agent_core_find(&rig.core, ids[MAIN]));
   return status->n_failed_checks == 1 && strcmp(status->failed_checks[0]->name, "sidecar-proxy") == 0;
 }
 
 static void exit_three_times(int32_t code) {
   for (unsigned n = 0; n < 3; n++) {
-    assert_false(reports_crash_loop());
+    assert_false(sidecar_check_fails());
     rig_end(container(PROXY), code);
     rig_run_for(20);
   }
@@ -85,17 +85,41 @@ static void test_a_crash_loop_is_a_failed_check_until_the_sidecar_is_stable(void
   (void)state;
   begin_pod();
   exit_three_times(1);
-  assert_true(reports_crash_loop());
+  assert_true(sidecar_check_fails());
 
   uint64_t reported = agent_core_find(&rig.core, ids[MAIN])->status_seq;
   rig_run_for(180);
-  assert_false(reports_crash_loop());
+  assert_false(sidecar_check_fails());
   assert_true(agent_core_find(&rig.core, ids[MAIN])->status_seq > reported);
 
   exit_three_times(0);
   rig_end(container(PROXY), 1);
   rig_run_for(20);
-  assert_false(reports_crash_loop());
+  assert_false(sidecar_check_fails());
+  rig_finish();
+}
+
+static void test_a_pause_outside_orca_is_a_failed_check(void **state) {
+  (void)state;
+  begin_pod();
+  const struct agent_instance *i = agent_core_find(&rig.core, ids[MAIN]);
+
+  container(PROXY)->paused = container(PROXY)->paused_for_copy = true;
+  rig_run_for(100);
+  assert_false(sidecar_check_fails());
+
+  uint64_t reported = i->status_seq;
+  container(PROXY)->paused_for_copy = false;
+  rig_run_for(40);
+  assert_true(sidecar_check_fails());
+  assert_true(i->status_seq > reported);
+  assert_true(i->ready);
+
+  reported = i->status_seq;
+  container(PROXY)->paused = false;
+  rig_run_for(40);
+  assert_false(sidecar_check_fails());
+  assert_true(i->status_seq > reported);
   rig_finish();
 }
 
@@ -157,6 +181,7 @@ int main(void) {
       cmocka_unit_test(test_containers_start_in_the_order_of_the_spec),
       cmocka_unit_test(test_crash_of_a_sidecar_restarts_it_alone),
       cmocka_unit_test(test_a_crash_loop_is_a_failed_check_until_the_sidecar_is_stable),
+      cmocka_unit_test(test_a_pause_outside_orca_is_a_failed_check),
       cmocka_unit_test(test_a_sidecar_starts_once_after_the_clock_was_set_back),
       cmocka_unit_test(test_sidecars_restart_after_the_main_container),
       cmocka_unit_test(test_sidecars_are_created_again_with_a_new_main_container),
