@@ -68,6 +68,11 @@ def states(c, name=None):
     return {b["id"]: b["state"] for b in backups(c, name)}
 
 
+def wait_for_archived_backup(c):
+    """Accepts any count, because a scheduled backup may follow the member's own first backup within seconds."""
+    wait_for(lambda: "Earliest recovery point" in c.ctl("db", "status", "shop/db", check=False).stdout, 180, every=2, message="the first backup")
+
+
 def in_background(c, *words):
     return subprocess.Popen([str(BIN / "orcactl"), *words], env=c.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 

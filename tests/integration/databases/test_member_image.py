@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 import pytest
-from backups import inside, local, settings
+from backups import inside, local, settings, wait_for_archived_backup
 from docker_images.postgres_majors import member_image
 from orca import BIN, ROOT, busybox_image, docker, wait_for
 
@@ -253,7 +253,7 @@ def test_a_recovery_never_starts_an_empty_database_and_can_be_repeated(cluster, 
     (c.infra / "cluster.toml").write_text(settings(local(c.dir / "disk")) + f'[policy]\nallow_host_paths = ["{archive}"]\n')
     text = create(c, image, "--archive", str(archive))
     c.deploy("shop", text, timeout=300)
-    wait_for(lambda: "The archive has 1 backup" in c.ctl("db", "status", "shop/db", check=False).stdout, 180, every=3)
+    wait_for_archived_backup(c)
     key = c.ctl("backup", "key", timeout=400).stdout.split()[0]
     sql(c, "create table orders as select 1 as id")
 
@@ -280,7 +280,7 @@ def test_a_backup_restores_if_patroni_rewrote_the_configuration_during_it(cluste
     c = cluster
     (c.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[backup]\nenabled = false\n[policy]\nallow_host_paths = ["{archive}"]\n')
     c.deploy("shop", create(c, image, "--archive", str(archive)), timeout=300)
-    wait_for(lambda: "The archive has 1 backup" in c.ctl("db", "status", "shop/db", check=False).stdout, 180, every=3)
+    wait_for_archived_backup(c)
 
     config = sql(c, "show config_file")
     inside(c, "sed", "-i", "1i synchronous_standby_names = 'ANY None (*)'", config)

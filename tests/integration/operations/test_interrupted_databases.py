@@ -8,7 +8,7 @@ import threading
 import time
 
 import pytest
-from backups import container
+from backups import container, wait_for_archived_backup
 from docker_images.postgres_majors import REPOSITORY, SERVICE, member_image, plain_images
 from interruptions import ON_WORKER, VICTIMS, in_phase, new_site
 from orca import docker, wait_for
@@ -285,7 +285,7 @@ def archived(site, tmp_path_factory):
     (folder / "db-image/Dockerfile").write_text(f"FROM {member_image()}\n")
     c.deploy("shop", (folder / "service.toml").read_text().replace("identity = true\n", "identity = true\n" + ON_WORKER), timeout=300)
 
-    wait_for(lambda: "The archive has 1 backup" in c.ctl("db", "status", "shop/db", check=False).stdout, 180, every=2, message="the first backup")
+    wait_for_archived_backup(c)
     docker("exec", container(c)["Id"], "psql", "-c", "create table orders as select 7 as id")
     return site
 
