@@ -250,8 +250,8 @@ def members(tmp_path):
 @pytest.mark.long
 @pytest.mark.timeout(900)
 def test_a_new_primary_is_not_ready_until_it_accepts_writes(members):
-    def get(port, path):
-        return docker("exec", successor, "python3", "-c", f"from orca_postgres.tools import request; print(request('127.0.0.1', {port}, '{path}'))")
+    def status(port, path):
+        return docker("exec", successor, "python3", "-c", f"from orca_postgres.tools import request; print(request('127.0.0.1', {port}, '{path}')[0])")
 
     m = members
     m.start([m.empty() for _ in range(3)])
@@ -263,14 +263,14 @@ def test_a_new_primary_is_not_ready_until_it_accepts_writes(members):
     switchover = ["docker", "exec", m.primary(), "orca-postgres", "switchover", f"db-{m.names.index(successor) + 1}"]
     with subprocess.Popen(switchover) as process:
         try:
-            wait_for(lambda: get(8008, "/primary").startswith("(200,"), 120, every=0.5, message="the successor has the leader lock")
+            wait_for(lambda: status(8008, "/primary") == "200", 120, every=0.5, message="the successor has the leader lock")
             assert m.sql("select pg_is_in_recovery()", successor) == "t"
-            assert "is not accepting writes yet" in get(8009, "/ready")
+            assert status(8009, "/ready") == "503"
         finally:
             docker("exec", successor, "sh", "-c", f"kill -CONT {startup_process}")
             process.wait(120)
 
-    wait_for(lambda: get(8009, "/ready").startswith("(200,"), 60, every=0.2, message="the successor is ready")
+    wait_for(lambda: status(8009, "/ready") == "200", 60, every=0.2, message="the successor is ready")
     m.sql("create table accepts_writes ()", successor)
 
 
