@@ -382,7 +382,7 @@ bool agent_instance_checks_failures(const struct agent_instance *i);
 /* Returns whether it has ended with 0 only because Docker, the machine or the agent stopped it. */
 bool agent_instance_was_interrupted(const struct agent_instance *i);
 bool agent_instance_is_job(const struct agent_instance *i);
-/* Whether Docker has confirmed that the container was paused outside orca. */
+/* Returns whether Docker has confirmed that the container was paused outside orca. */
 bool agent_instance_is_paused(const struct agent_instance *i);
 /* Returns a creation time by a master's clock, for comparison with Service.created_ms; 0 if the instance is NULL or was never assigned. */
 int64_t agent_instance_created_ms(const struct agent_instance *i);

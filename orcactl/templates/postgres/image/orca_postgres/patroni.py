@@ -79,7 +79,7 @@ def is_primary() -> bool:
 
 def why_not_ready() -> str:
     status, member = call("/primary")
-    if status == 200:  # Patroni reports this as soon as it has the leader lock, while PostgreSQL may still be read-only
+    if status == 200:  # /primary succeeds once Patroni has the leader lock, while PostgreSQL may still be read-only
         return "" if member["role"] == "primary" else "PostgreSQL is being promoted to primary"
 
     status, member = call(f"/replica?lag={READY_LAG}")
