@@ -192,6 +192,13 @@ class Members:
     def command(self, *words):
         return subprocess.run(["docker", "exec", self.primary(), "orca-postgres", *words], check=True, timeout=300)
 
+    def signal(self, name, signal, pid):
+        docker("exec", name, "sh", "-c", f"kill -{signal} {pid}")
+
+    def get(self, name, port, path):
+        program = f"import json; from orca_postgres.tools import request; print(json.dumps(request('127.0.0.1', {port}, '{path}')))"
+        return json.loads(docker("exec", name, "python3", "-c", program))
+
     def insert(self, row):
         self.sql(f"insert into rows values ('{row}')")
 
@@ -250,28 +257,44 @@ def members(tmp_path):
 @pytest.mark.long
 @pytest.mark.timeout(900)
 def test_a_new_primary_is_not_ready_until_it_accepts_writes(members):
-    def status(port, path):
-        return docker("exec", successor, "python3", "-c", f"from orca_postgres.tools import request; print(request('127.0.0.1', {port}, '{path}')[0])")
-
     m = members
     m.start([m.empty() for _ in range(3)])
     successor = next(name for name in m.names if name != m.primary())
     startup_process = m.sql("select pid from pg_stat_activity where backend_type = 'startup'", successor)
 
     # The startup process performs the promotion, so stopping it keeps the new leader in recovery.
-    docker("exec", successor, "sh", "-c", f"kill -STOP {startup_process}")
-    switchover = ["docker", "exec", m.primary(), "orca-postgres", "switchover", f"db-{m.names.index(successor) + 1}"]
-    with subprocess.Popen(switchover) as process:
-        try:
-            wait_for(lambda: status(8008, "/primary") == "200", 120, every=0.5, message="the successor has the leader lock")
-            assert m.sql("select pg_is_in_recovery()", successor) == "t"
-            assert status(8009, "/ready") == "503"
-        finally:
-            docker("exec", successor, "sh", "-c", f"kill -CONT {startup_process}")
-            process.wait(120)
+    m.signal(successor, "STOP", startup_process)
+    m.command("switchover", f"db-{m.names.index(successor) + 1}")
+    wait_for(lambda: m.get(successor, 8008, "/primary")[0] == 200, 120, every=0.5, message="the successor has the leader lock")
+    assert m.sql("select pg_is_in_recovery()", successor) == "t"
+    assert m.get(successor, 8009, "/ready") == [503, "the member has the leader lock, but PostgreSQL is not accepting writes yet"]
 
-    wait_for(lambda: status(8009, "/ready") == "200", 60, every=0.2, message="the successor is ready")
+    m.signal(successor, "CONT", startup_process)
+    wait_for(lambda: m.get(successor, 8009, "/ready")[0] == 200, 60, every=0.2, message="the successor is ready")
     m.sql("create table accepts_writes ()", successor)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_a_primary_is_not_ready_during_crash_recovery(members):
+    m, volume = members, members.empty()
+    name = m.run(volume, "db-1", ["--network", "none", "--add-host", "db-1:127.0.0.1"], "POSTGRES_MEMBERS=1")
+    m.wait(name, lambda status: status["members"][0]["ready"], "the member is ready")
+    checkpointer = m.sql("select pid from pg_stat_activity where backend_type = 'checkpointer'", name)
+
+    # Crash recovery opens this file first, and blocks on a pipe.
+    pipe = "/var/lib/postgresql/data/backup_label"
+    docker("exec", name, "mkfifo", pipe)
+    m.signal(name, "KILL", checkpointer)
+
+    expected = [503, "PostgreSQL is not accepting connections (state: starting)"]
+    wait_for(lambda: m.get(name, 8009, "/ready") == expected, 60, every=0.5, message="the member is unready")
+    assert m.get(name, 8008, "/primary")[0] == 200
+
+    # The empty label ends this recovery with an error, so Patroni starts PostgreSQL again.
+    docker("exec", name, "sh", "-c", f"exec 3<>{pipe}; rm {pipe}")
+    wait_for(lambda: m.get(name, 8009, "/ready")[0] == 200, 120, every=0.5, message="the member is ready again")
+    m.sql("create table accepts_writes ()", name)
 
 
 @pytest.mark.long

@@ -77,10 +77,17 @@ def is_primary() -> bool:
     return call("/primary")[0] == 200
 
 
+def why_leader_is_not_ready(state: str, role: str) -> str:
+    """/primary succeeds whenever Patroni has the leader lock, even if PostgreSQL is down or still in recovery."""
+    if state not in ("running", "unknown"):  # unknown: PostgreSQL is running, but Patroni's query failed
+        return f"PostgreSQL is not accepting connections (state: {state})"
+    return "" if role == "primary" else "the member has the leader lock, but PostgreSQL is not accepting writes yet"
+
+
 def why_not_ready() -> str:
     status, member = call("/primary")
-    if status == 200:  # /primary succeeds once Patroni has the leader lock, while PostgreSQL may still be read-only
-        return "" if member["role"] == "primary" else "PostgreSQL is being promoted to primary"
+    if status == 200:
+        return why_leader_is_not_ready(member["state"], member["role"])
 
     status, member = call(f"/replica?lag={READY_LAG}")
     if not isinstance(member, dict):
