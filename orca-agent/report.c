@@ -147,7 +147,7 @@ static void add_sidecar_check(Model__InstanceStatus *st, const struct agent_inst
     return;
 
   AUTO_FREE char *name = xasprintf("sidecar-%s", sidecar->sidecar);
-  AUTO_FREE char *reason = paused ? xasprintf("the sidecar is paused in Docker: run `docker unpause %.12s` on %s", sidecar->c.id, st->node)
+  AUTO_FREE char *reason = paused ? xasprintf("the sidecar is paused in Docker: " AGENT_UNPAUSE_REMEDY, sidecar->c.id, st->node)
                                   : xasprintf("the sidecar keeps crashing (%s)", sidecar->ended_by);
   agent_report_failed_check(st, name, reason);
 }

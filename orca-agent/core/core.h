@@ -384,6 +384,7 @@ bool agent_instance_was_interrupted(const struct agent_instance *i);
 bool agent_instance_is_job(const struct agent_instance *i);
 /* Returns whether Docker has confirmed that the container was paused outside orca. */
 bool agent_instance_is_paused(const struct agent_instance *i);
+#define AGENT_UNPAUSE_REMEDY "run `docker unpause %.12s` on %s" /* container ID, node */
 /* Returns a creation time by a master's clock, for comparison with Service.created_ms; 0 if the instance is NULL or was never assigned. */
 int64_t agent_instance_created_ms(const struct agent_instance *i);
 /* Returns NULL unless the instance is a one-off container of a service or job. Borrowed. */

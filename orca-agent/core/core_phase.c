@@ -71,7 +71,7 @@ void agent_instance_set_phase(struct agent_step *s, struct agent_instance *i, Mo
 
 void agent_instance_set_running(struct agent_step *s, struct agent_instance *i) {
   if (agent_instance_is_paused(i)) {
-    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_RUNNING, PAUSED_REASON ": run `docker unpause %.12s` on %s", i->c.id, s->core->node);
+    agent_instance_set_phase(s, i, MODEL__PHASE__PHASE_RUNNING, PAUSED_REASON ": " AGENT_UNPAUSE_REMEDY, i->c.id, s->core->node);
     return;
   }
 
