@@ -1,4 +1,4 @@
-"""A PostgreSQL member with the leader lock is ready only if it can accept writes."""
+"""A PostgreSQL member with the leader lock is ready only if its server is running and out of recovery."""
 import sys
 
 import pytest

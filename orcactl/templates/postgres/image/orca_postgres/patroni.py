@@ -79,14 +79,14 @@ def is_primary() -> bool:
 
 def why_leader_is_not_ready(state: str, role: str) -> str:
     """/primary succeeds whenever Patroni has the leader lock, even if PostgreSQL is down or still in recovery."""
-    if state not in ("running", "unknown"):  # unknown: PostgreSQL is running, but Patroni's query failed
+    if state not in ("running", "unknown"):  # unknown: Patroni's query failed, but the last known state is running
         return f"PostgreSQL is not accepting connections (state: {state})"
     return "" if role == "primary" else "the member has the leader lock, but PostgreSQL is not accepting writes yet"
 
 
 def why_not_ready() -> str:
     status, member = call("/primary")
-    if status == 200:
+    if status == 200 and isinstance(member, dict):
         return why_leader_is_not_ready(member["state"], member["role"])
 
     status, member = call(f"/replica?lag={READY_LAG}")
