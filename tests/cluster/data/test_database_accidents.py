@@ -17,6 +17,9 @@ from systemd_node import SystemdNode
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 SEED = int(os.environ.get("ORCA_ACCIDENT_SEED", "1"))
 
+# After a crash, Patroni clears the archive status, so PostgreSQL queues its retained segments (8 or more) again. They must fit.
+QUEUE_SEGMENTS = 16
+
 
 def member(databases, chance, primary):
     return chance.choice([one for one in databases.status()["members"] if (one["role"] == "primary") == primary])
@@ -90,12 +93,12 @@ def full_archive(databases, chance):
     """More WAL than may wait: it is dropped, and the archive is whole again only with a new backup."""
     backups = len(databases.status()["archive"]["backups"])
     databases.first.sh("cat /dev/zero >/mnt/archive/filling", check=False)
-    for _ in range(12):
+    for _ in range(QUEUE_SEGMENTS + 8):
         databases.sql("select txid_current(), pg_switch_wal()")
     wait_for(lambda: "archive" in databases.ctl("alerts list"), 240, every=2, message="an alert names the archive")
     assert "Not healthy" in databases.ctl("status", check=False)
-    wait_for(lambda: int(databases.sql("select count(*) from pg_ls_archive_statusdir() where name like '%.ready'")) <= 4, 120, every=2,
-             message="no more WAL waits than the queue may have")
+    wait_for(lambda: int(databases.sql("select count(*) from pg_ls_archive_statusdir() where name like '%.ready'")) <= QUEUE_SEGMENTS, 120,
+             every=2, message="no more WAL waits than the queue may have")
     databases.first.sh("rm /mnt/archive/filling")
     databases.wait_until_well(seconds=300)
     assert len(databases.status()["archive"]["backups"]) > backups
@@ -151,7 +154,7 @@ def test_no_accident_loses_an_acknowledged_row(archive, sequence):
     chance = random.Random(f"{SEED} {sequence}")
     chosen = sequences()[sequence][:int(os.environ.get("ORCA_ACCIDENTS", len(ACCIDENTS)))]
     with Machines(volumes=[f"{archive}:/mnt/archive"], keep_addresses=True) as machines:
-        databases = three_members(machines, "--archive /mnt/archive", {'"4GiB"': '"64MiB"'})
+        databases = three_members(machines, "--archive /mnt/archive", {'"4GiB"': f'"{QUEUE_SEGMENTS * 16}MiB"'})
         for number, accident in enumerate(chosen, 1):
             began = time.time()
             print(f"seed {SEED}, accident {number}: {accident.__name__}", flush=True)
