@@ -17,7 +17,7 @@ from systemd_node import SystemdNode
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 SEED = int(os.environ.get("ORCA_ACCIDENT_SEED", "1"))
 
-# After a crash, Patroni clears the archive status, so PostgreSQL queues its retained segments (8 or more) again. They must fit.
+# The WAL queue must hold all retained segments (8 or more): PostgreSQL queues them again after a crash, because Patroni clears their status.
 QUEUE_SEGMENTS = 16
 
 

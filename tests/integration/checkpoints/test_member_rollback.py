@@ -282,7 +282,7 @@ def test_a_primary_is_not_ready_during_crash_recovery(members):
     m.wait(name, lambda status: status["members"][0]["ready"], "the member is ready")
     checkpointer = m.sql("select pid from pg_stat_activity where backend_type = 'checkpointer'", name)
 
-    # Crash recovery opens this file first, and blocks on a pipe.
+    # PostgreSQL reads backup_label when crash recovery starts. A FIFO in its place blocks the recovery.
     pipe = "/var/lib/postgresql/data/backup_label"
     docker("exec", name, "mkfifo", pipe)
     m.signal(name, "KILL", checkpointer)
@@ -291,7 +291,7 @@ def test_a_primary_is_not_ready_during_crash_recovery(members):
     wait_for(lambda: m.get(name, 8009, "/ready") == expected, 60, every=0.5, message="the member is unready")
     assert m.get(name, 8008, "/primary")[0] == 200
 
-    # The empty label ends this recovery with an error, so Patroni starts PostgreSQL again.
+    # Closing the FIFO gives PostgreSQL an empty backup_label, so recovery fails and Patroni restarts the server.
     docker("exec", name, "sh", "-c", f"exec 3<>{pipe}; rm {pipe}")
     wait_for(lambda: m.get(name, 8009, "/ready")[0] == 200, 120, every=0.5, message="the member is ready again")
     m.sql("create table accepts_writes ()", name)
