@@ -4,7 +4,7 @@ import os
 import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-import psycopg2  # type: ignore[import]
+import psycopg2
 
 TITLE = "Guestbook"
 MAX_ENTRY_BYTES = 1000

@@ -38,8 +38,8 @@ def parse_options() -> argparse.Namespace:
 
 
 def load(directory: pathlib.Path) -> State:
-    state: State
     state, Network.name, Network.subnet, Network.used = pickle.loads((directory / "state").read_bytes())
+    assert isinstance(state, State)
     return state
 
 

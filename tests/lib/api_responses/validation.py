@@ -5,7 +5,7 @@ import re
 from collections.abc import Hashable, Iterator
 from typing import Any
 
-import jsonschema  # type: ignore[import]
+import jsonschema
 
 Json = dict[str, Any]
 
@@ -15,7 +15,7 @@ UNKNOWN_ROUTE = {"default": {"content": ERROR_CONTENT}}
 ERROR_STATUSES = {400, 401, 403, 404, 405, 409, 410, 412, 413, 422, 426, 429, 499, 500, 501, 503, 504, 507}
 TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)")
 FORMATS = jsonschema.FormatChecker(formats=())
-FORMATS.checks("date-time")(lambda value: not isinstance(value, str) or TIMESTAMP.fullmatch(value))
+FORMATS.checks("date-time")(lambda value: not isinstance(value, str) or bool(TIMESTAMP.fullmatch(value)))
 
 
 @dataclasses.dataclass

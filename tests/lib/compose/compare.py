@@ -1,4 +1,4 @@
-"""python3 -m compose.compare [-v] FOLDER...: compares orca with `docker compose config` on each Compose project below the folders. Run it in tests/lib.
+"""../python -m compose.compare [-v] FOLDER...: compares orca with `docker compose config` on each Compose project below the folders. Run it in tests/lib.
 
 A project is a folder with a Compose file, or any other YAML file with `services`, as Coolify's templates are; one of Dokploy gets
 the variables and files of its template.toml. Exit code 1: one differs silently."""
@@ -16,7 +16,7 @@ import tempfile
 import tomllib
 from typing import Any
 
-import yaml  # type: ignore[import]
+import yaml
 
 from . import reference
 from .differences import differences

@@ -184,13 +184,13 @@ class Service:
         return str(declared["content"]).encode() if "content" in declared else None
 
     def configs(self, value: list[Json] | None) -> bool:
-        targets = [(item, os.path.join("/", item.get("target", item["source"]))) for item in value or []]
+        targets = [(item, os.path.join("/", str(item.get("target", item["source"])))) for item in value or []]
         return all(target in self.mounts and self._content("configs", item) in (None, self.all.content(self.mounts[target])) for item, target in targets)
 
     def secrets(self, value: list[Json] | None) -> bool:
         files = {f"/run/secrets/{name}": self.all.secrets.get(name, "(unknown)").encode() for name in self.ours.get("secret_files", [])}
         files |= {target: self.all.content(mount) for target, mount in self.mounts.items()}
-        targets = [(item, os.path.join("/run/secrets", item.get("target", item["source"]))) for item in value or []]
+        targets = [(item, os.path.join("/run/secrets", str(item.get("target", item["source"])))) for item in value or []]
         return all(target in files and self._content("secrets", item) in (None, files[target]) for item, target in targets)
 
     def depends_on(self, value: Json | None) -> bool:
@@ -273,8 +273,9 @@ class Service:
     def cpus(self, _: Any) -> bool:
         quota = self.theirs.get("cpu_quota", 0) / self.theirs.get("cpu_period", 100000)
         reserved = float(self._limit("reservations", "cpus", "") or 0)
-        return bool(abs(self.resources.get("cpu", 0) - float(self._limit("limits", "cpus", "cpus") or quota)) < 0.001
-                    and abs(self.resources.get("cpu_request", self.resources.get("cpu", 0)) - reserved) < 0.001)
+        cpu: float = self.resources.get("cpu", 0)
+        return bool(abs(cpu - float(self._limit("limits", "cpus", "cpus") or quota)) < 0.001
+                    and abs(self.resources.get("cpu_request", cpu) - reserved) < 0.001)
 
     cpu_quota = cpu_period = cpus
 

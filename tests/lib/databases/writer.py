@@ -5,13 +5,14 @@ import itertools
 import secrets
 import threading
 import time
+from typing import Any
 
-import psycopg2  # type: ignore
+import psycopg2
 
 INSERT = "insert into rows values (%s) returning substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)"
 
 
-def write(host: str, pause: float, **limits: int) -> None:
+def write(host: str, pause: float, **limits: Any) -> None:
     names = (f"{run}-{number}" for run in [secrets.token_hex(6)] for number in itertools.count())
     with open("/acknowledged/rows", "a", buffering=1) as notes:
         while True:
