@@ -1,5 +1,4 @@
 """orca under its units with lego, apprise and a registry; the first two work in the sandboxes of their helpers."""
-import crypt
 import os
 import pathlib
 import types
@@ -9,6 +8,7 @@ from orca import APP, ROOT, wait_for
 from servers.hooks import Hooks
 from servers.knot import Knot
 from servers.pebble import Pebble
+from servers.registry import htpasswd_line
 from systemd_node import SystemdNode
 
 pytestmark = pytest.mark.long
@@ -48,7 +48,7 @@ def served(node, name):
 
 
 def test_a_login_is_tried_first(node):
-    node.write("/etc/docker/registry/htpasswd", f"ada:{crypt.crypt('right', crypt.mksalt(crypt.METHOD_BLOWFISH, rounds=16))}\n")
+    node.write("/etc/docker/registry/htpasswd", htpasswd_line("ada", "right"))
     node.sh("systemctl restart docker-registry")
     wait_for(lambda: node.sh("curl -s http://127.0.0.1:5000/v2/", check=False), every=0.2, message="the registry")
     refused, taken = (node.run("orcactl", "registry", "login", "127.0.0.1:5000", "-u", "ada", data=password, check=False) for password in (b"wrong", b"right"))

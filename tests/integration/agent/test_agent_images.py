@@ -1,6 +1,5 @@
 """Images from a registry: pulled by policy, resolved to a digest once, with the credentials of docker login."""
 import base64
-import crypt
 import json
 import shutil
 import socket
@@ -8,6 +7,7 @@ import subprocess
 
 import pytest
 from agent_node import IMAGE, Agent, docker, make_image, service, wait_for
+from servers.registry import htpasswd_line
 
 
 @pytest.fixture
@@ -16,7 +16,7 @@ def registry(tmp_path):
     with socket.socket() as s:
         s.bind(("127.0.0.1", 0))
         port = s.getsockname()[1]
-    (tmp_path / "htpasswd").write_text("orca:" + crypt.crypt("se?cret>>~", crypt.mksalt(crypt.METHOD_BLOWFISH, rounds=16)) + "\n")
+    (tmp_path / "htpasswd").write_text(htpasswd_line("orca", "se?cret>>~"))
     (tmp_path / "config.yml").write_text(f"""version: 0.1
 storage: {{ filesystem: {{ rootdirectory: {tmp_path}/data }} }}
 http: {{ addr: "127.0.0.1:{port}" }}

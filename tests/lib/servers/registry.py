@@ -1,6 +1,5 @@
 """Debian's docker-registry on loopback, with a user and a password."""
 import base64
-import crypt
 import hashlib
 import http.client
 import json
@@ -9,7 +8,13 @@ import socket
 import subprocess
 import tempfile
 
+import bcrypt
 from orca import docker, wait_for
+
+
+def htpasswd_line(user: str, password: str) -> str:
+    """The registry accepts only bcrypt. The cost is the lowest, because it verifies the hash at every request."""
+    return f"{user}:{bcrypt.hashpw(password.encode(), bcrypt.gensalt(rounds=4)).decode()}\n"
 
 
 class Registry:
@@ -23,7 +28,7 @@ class Registry:
         folder = pathlib.Path(self.dir.name)
         with socket.create_server(("127.0.0.1", 0)) as s:
             self.name = f"127.0.0.1:{s.getsockname()[1]}"
-        (folder / "htpasswd").write_text(f"{self.user}:{crypt.crypt(self.password, crypt.mksalt(crypt.METHOD_BLOWFISH, rounds=16))}\n")
+        (folder / "htpasswd").write_text(htpasswd_line(self.user, self.password))
         (folder / "config.yml").write_text(f"""version: 0.1
 storage: {{ filesystem: {{ rootdirectory: {folder}/data }} }}
 http: {{ addr: "{self.name}" }}
