@@ -2,13 +2,16 @@
 import pathlib
 import subprocess
 
+# Options of `openssl req -x509`. With VERIFY_X509_STRICT, the default since Python 3.13, a CA must declare its key usage.
+CA_EXTENSIONS = ("-addext", "keyUsage=critical,keyCertSign,cRLSign")
+
 
 class Authority:
     def __init__(self, folder):
         self.folder = pathlib.Path(folder)
         self.folder.mkdir(exist_ok=True)
         self.path = self.folder / "ca.pem"
-        self._openssl("req", "-x509", *self._new_key("ca"), "-out", self.path, "-subj", "/CN=test authority", "-days", "2")
+        self._openssl("req", "-x509", *CA_EXTENSIONS, *self._new_key("ca"), "-out", self.path, "-subj", "/CN=test authority", "-days", "2")
         self.pem = self.path.read_text()
 
     @staticmethod

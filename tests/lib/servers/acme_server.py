@@ -10,6 +10,8 @@ import subprocess
 import tempfile
 import threading
 
+from certificates import CA_EXTENSIONS
+
 
 def _openssl(*args, **more):
     return subprocess.run(["openssl", *args], check=True, capture_output=True, **more).stdout
@@ -29,7 +31,7 @@ class AcmeServer:
         self.dir = tempfile.mkdtemp(prefix="orca-acme-server-")
         self.ca = f"{self.dir}/ca.pem"
         new_key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
-        _openssl("req", "-x509", *new_key, "-keyout", f"{self.dir}/ca.key", "-out", self.ca, "-subj", "/CN=test CA", "-days", "9")
+        _openssl("req", "-x509", *CA_EXTENSIONS, *new_key, "-keyout", f"{self.dir}/ca.key", "-out", self.ca, "-subj", "/CN=test CA", "-days", "9")
         _openssl("req", *new_key, "-keyout", f"{self.dir}/server.key", "-out", f"{self.dir}/server.csr", "-subj", "/CN=acme")
         open(f"{self.dir}/index", "w").close()
         with open(f"{self.dir}/config", "w") as f:

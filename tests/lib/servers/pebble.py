@@ -10,6 +10,7 @@ import tempfile
 import threading
 import urllib.request
 
+from certificates import CA_EXTENSIONS
 from orca import wait_for
 
 
@@ -102,7 +103,7 @@ class Pebble:
     def _certificate(self):
         """Of the server itself: a root and a certificate for its address."""
         new_key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
-        _openssl("req", "-x509", *new_key, "-keyout", f"{self.dir}/ca.key", "-out", self.ca, "-subj", "/CN=test", "-days", "2")
+        _openssl("req", "-x509", *CA_EXTENSIONS, *new_key, "-keyout", f"{self.dir}/ca.key", "-out", self.ca, "-subj", "/CN=test", "-days", "2")
         _openssl("req", *new_key, "-keyout", f"{self.dir}/server.key", "-out", f"{self.dir}/server.csr", "-subj", "/CN=pebble")
         with open(f"{self.dir}/names", "w") as f:
             f.write(f"subjectAltName=IP:{self.address}")
