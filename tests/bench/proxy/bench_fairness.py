@@ -82,7 +82,8 @@ def attack(port, ca, name):
 
 @contextlib.contextmanager
 def hostile(bench, port, name):
-    process = multiprocessing.Process(target=attack, args=(port, bench.ca.path, name), daemon=True)
+    # A new interpreter would still be starting when the measurement begins.
+    process = multiprocessing.get_context("fork").Process(target=attack, args=(port, bench.ca.path, name), daemon=True)
     process.start()
     os.sched_setaffinity(process.pid, {int(bench.load_core)})
     try:

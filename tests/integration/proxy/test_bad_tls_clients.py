@@ -15,6 +15,7 @@ from proxy_util import ROOT, free_port, wait_for, with_gateway
 
 NAME = "localhost"  # wrk asks for the name that it connects to
 IDLE = 10000
+FORK = multiprocessing.get_context("fork")  # the floods are closures, and must start at once
 pytestmark = pytest.mark.long
 
 
@@ -77,7 +78,7 @@ def records(message, size):
 def flood(p, data, piece, pause, sockets):
     """Keeps that many connections, each of which sends data piece by piece and never more than its hello. Who is closed begins anew. It is a process
     of its own, which leaves the cores to the proxy and its other clients."""
-    over = multiprocessing.Event()
+    over = FORK.Event()
 
     def attack():
         os.setpriority(os.PRIO_PROCESS, 0, 19)
@@ -102,7 +103,7 @@ def flood(p, data, piece, pause, sockets):
         for s in opened:
             s.close()
 
-    process = multiprocessing.Process(target=attack)
+    process = FORK.Process(target=attack)
     process.start()
     try:
         yield
@@ -154,7 +155,7 @@ def test_many_idle_connections(p):
 @contextlib.contextmanager
 def streams(p, frames):
     """One HTTP/2 connection after the other, each of which sends these frames and closes; a process of its own, like flood()."""
-    over = multiprocessing.Event()
+    over = FORK.Event()
     start = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes(3) + b"\4" + bytes(5)
     context = ssl.create_default_context(cafile=p.ca)
     context.set_alpn_protocols(["h2"])
@@ -166,7 +167,7 @@ def streams(p, frames):
                 s.sendall(start + frames)
             over.wait(0.01)
 
-    process = multiprocessing.Process(target=attack)
+    process = FORK.Process(target=attack)
     process.start()
     try:
         yield
