@@ -43,7 +43,7 @@ class CountingRelay:
 
 def main():
     tag, base = f"orca-test/bench-push:{os.getpid()}", {"base": os.urandom(BASE_BYTES)}
-    program = pathlib.Path(sys.executable).read_bytes()  # compresses as real layers do
+    program = pathlib.Path("/usr/bin/python3").read_bytes()  # compresses as real layers do; other builds of Python differ in size
     images, pushes = [Image(base, {"app": program + bytes([version])}) for version in range(2)], []
     try:
         with Cluster() as cluster:

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S sh -c 'exec "$(dirname "$0")/../python" -B "$0" "$@"'
 """`make bench`: every figure of the README in one run; tables to the terminal, JSON to build/bench/results.json. Names on the command line choose."""
 import importlib
 import json

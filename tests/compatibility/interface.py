@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S sh -c 'exec "$(dirname "$0")/../python" -B "$0" "$@"'
 """Checks that the released interface still exists, or adds a release to the list of it.
 
 released.txt has one item per line, a tab, and the first release that had the item. Never delete a line. If an item is gone for a good reason,

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S sh -c 'exec "$(dirname "$0")/../python" -B "$0" "$@"'
 """Writes docs/cluster/tui.svg: `orcactl tui` on a cluster with several services, one of which has failed. `make picture` runs it."""
 import contextlib
 import html

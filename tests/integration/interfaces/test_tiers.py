@@ -3,6 +3,7 @@ import re
 import shutil
 import signal
 import subprocess
+import sys
 
 import pytest
 import shards
@@ -56,7 +57,7 @@ class Tree:
 
     def __init__(self, root):
         self.root, self.build = root, root / "build"
-        self.command = ["/usr/bin/python3", "-B", root / "tests/tiers/long.py"]
+        self.command = [sys.executable, "-B", root / "tests/tiers/long.py"]
         shutil.copytree(ROOT / "tests/tiers", root / "tests/tiers")
         shutil.copytree(ROOT / "deploy/release", root / "deploy/release")
         (root / "deploy/release/archived-commit").write_text("")
