@@ -9,7 +9,7 @@
 #   orcactl/**/*.c              build/orcactl.a and build/bin/orcactl
 # Tests, lints and packages have their rules in the files that are included at the end.
 #
-# Options: CC=clang, SAN=address,undefined (or thread) in a build folder of its own, COV=1 (counts lines; see make coverage), WERROR=1, V=1 (show commands),
+# Options: CC=clang-22, SAN=address,undefined (or thread) in a build folder of its own, COV=1 (counts lines; see make coverage), WERROR=1, V=1 (show commands),
 # B=FOLDER (build elsewhere than in build/), VERSION=1.2.3 (instead of the version of the commit).
 
 SHELL := /bin/bash
@@ -17,9 +17,8 @@ SHELL := /bin/bash
 .SUFFIXES:
 .SECONDARY:
 
-CC ?= cc
 ifeq ($(origin CC),default)
-CC := gcc
+CC := $(shell deploy/local/compiler)
 endif
 WERROR ?= 0
 SAN ?=
@@ -28,7 +27,7 @@ SAN_OPT ?= -O1
 DEBUG ?= -g1
 COV ?=
 comma := ,
-B := build$(if $(SAN),/san-$(subst $(comma),-,$(SAN)))$(if $(COV),/cov)$(if $(findstring clang,$(CC)),/clang)
+B := build$(if $(SAN),/san-$(subst $(comma),-,$(SAN)))$(if $(COV),/cov)$(if $(filter-out file,$(origin CC)),$(if $(findstring clang,$(CC)),/clang))
 
 DAEMONS := orca-store orca-apiserver orca-scheduler orca-agent orca-proxy orca-keeper
 HELPER_FOLDERS := $(patsubst %/main.c,%,$(wildcard orca-*/helpers/*/main.c common/helper/main.c))
@@ -38,6 +37,9 @@ PROGRAMS := $(DAEMONS) $(HELPERS) orca-storectl orcactl
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wcast-qual -Wformat=2 -Wimplicit-fallthrough -Wvla
 MACHINE := $(shell $(CC) -dumpmachine 2>/dev/null)# empty until `make up` has installed the compiler
 HARDEN := -fstack-protector-strong -fstack-clash-protection $(if $(filter x86_64%,$(MACHINE)),-fcf-protection,-mbranch-protection=standard) -fPIE
+CLANG := $(findstring clang,$(CC))
+# Since GCC 15, `= {0}` otherwise leaves padding and the rest of a union uninitialized. Clang zeroes both.
+HARDEN += $(if $(CLANG),,-fzero-init-padding-bits=all)
 ifeq ($(SAN)$(COV),)
 HARDEN += -D_FORTIFY_SOURCE=2 -fno-asynchronous-unwind-tables # nothing unwinds in C; debuggers have .debug_frame
 # What is not asked thousands of times a second is made small instead of fast.
@@ -45,7 +47,7 @@ SMALL := $(addsuffix /%,orca-agent orca-keeper orcactl orca-store/storectl $(add
 FAST := orca-agent/helpers/wasm/% $(addprefix orca-agent/history/log_,block.c cursor.c pattern.c)
 endif
 CPPFLAGS := -D_GNU_SOURCE -I. -I$(B)/gen
-CFLAGS := -std=gnu17 -O2 $(DEBUG) -ffunction-sections -fdata-sections $(WARN) $(HARDEN)
+CFLAGS := -std=gnu23 -O2 $(DEBUG) -ffunction-sections -fdata-sections $(WARN) $(HARDEN)
 LDFLAGS := -pie -Wl,-z,relro,-z,now,-z,noexecstack$(if $(filter x86_64%,$(MACHINE)),$(comma)-z$(comma)pack-relative-relocs) -Wl,--gc-sections -Wl,--as-needed
 ifneq ($(filter 1,$(WERROR)),)
 CFLAGS += -Werror
@@ -54,7 +56,7 @@ ifneq ($(SAN),)
 CFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all -fno-omit-frame-pointer $(SAN_OPT)
 LDFLAGS += -fsanitize=$(SAN)
 # As shared libraries, gcc's two sanitizers ignore UBSan's log_path, where tests look for its findings.
-LDFLAGS += $(if $(findstring clang,$(CC)),,$(if $(findstring undefined,$(SAN)),-static-libasan -static-libubsan))
+LDFLAGS += $(if $(CLANG),,$(if $(findstring undefined,$(SAN)),-static-libasan -static-libubsan))
 endif
 ifneq ($(COV),)
 CFLAGS += --coverage -O0
@@ -88,12 +90,12 @@ $(B)/gen/%.pb-c.h $(B)/gen/%.pb-c.c &: %.proto | $(B)/packages-found
 
 $(B)/gen/%.pb-c.o: $(B)/gen/%.pb-c.c $(GEN_H)
 	$(call say,CC)
-	$(Q)$(CC) $(CPPFLAGS) -std=gnu17 -Os $(DEBUG) -ffunction-sections -fdata-sections $(HARDEN) $(if $(SAN),-fsanitize=$(SAN)) -c -o $@ $<
+	$(Q)$(CC) $(CPPFLAGS) -std=gnu23 -Os $(DEBUG) -ffunction-sections -fdata-sections $(HARDEN) $(if $(SAN),-fsanitize=$(SAN)) -c -o $@ $<
 
 $(B)/llhttp/%.o: $(LLHTTP)/%.c | $(B)/packages-found
 	@mkdir -p $(@D)
 	$(call say,CC)
-	$(Q)$(CC) -DLLHTTP_STRICT_MODE=1 $(LLHTTP_CPPFLAGS) -std=gnu17 -O2 -g $(HARDEN) -w -c -o $@ $<
+	$(Q)$(CC) -DLLHTTP_STRICT_MODE=1 $(LLHTTP_CPPFLAGS) -std=gnu23 -O2 -g $(HARDEN) -w -c -o $@ $<
 
 $(B)/%.o: %.c | $(GEN_H) $(B)/packages-found
 	@mkdir -p $(@D)
@@ -239,15 +241,15 @@ test-risk:
 
 test-long test-release:
 	@deploy/local/deps test lint cluster long vm
-	@/usr/bin/python3 -B tests/tiers/long.py $(if $(filter test-release,$@),--release) $(if $(AGAIN),--again) $(SHARD:%='%')
+	@tests/python -B tests/tiers/long.py $(if $(filter test-release,$@),--release) $(if $(AGAIN),--again) $(SHARD:%='%')
 
 test-long-status:
-	@/usr/bin/python3 -B tests/tiers/long.py --status
+	@tests/python -B tests/tiers/long.py --status
 
 bench:
 	@deploy/local/deps bench
 	@$(MAKE) --no-print-directory -j$$(nproc) all bench-tools tools
-	@python3 tests/bench/run.py
+	@tests/python tests/bench/run.py
 
 clean:
 	rm -rf build

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
@@ -45,7 +46,7 @@ void *xgrow(void *items, size_t *capacity, size_t needed, size_t item_size) {
     return items;
   size_t size = *capacity ? *capacity : 8;
   while (size < needed)
-    if (__builtin_mul_overflow(size, 2, &size))
+    if (ckd_mul(&size, size, 2))
       out_of_memory();
   *capacity = size;
   return xreallocarray(items, size, item_size);

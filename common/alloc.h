@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-_Noreturn void out_of_memory(void);
+[[noreturn]] void out_of_memory(void);
 
 /* Checks the result of a library's constructor that fails only for lack of memory. */
 static inline void *allocated(void *p) {
@@ -42,6 +42,6 @@ void free_strings(char **list, size_t count); /* each of them, and the list */
 void *xgrow(void *items, size_t *capacity, size_t needed, size_t item_size) __attribute__((returns_nonnull));
 
 /* The next free item of a growing array: `ARRAY_PUSH(list, count, capacity) = item`. Evaluates its arguments more than once. */
-#define ARRAY_PUSH(items, count, capacity) (*((items) = xgrow((items), &(capacity), (count) + 1, sizeof(__typeof__(*(items)))), &(items)[(count)++]))
+#define ARRAY_PUSH(items, count, capacity) (*((items) = xgrow((items), &(capacity), (count) + 1, sizeof(typeof(*(items)))), &(items)[(count)++]))
 
 #endif

@@ -39,6 +39,6 @@ static inline void cleanup_fd(const int *fd) {
 #define AUTO_CLOSE AUTO(cleanup_fd) /* ignores errors: close a written file explicitly */
 
 /* Transfers ownership out of a scoped pointer. */
-#define TAKE(pointer) ((__typeof__(pointer))cleanup_take(&(pointer)))
+#define TAKE(pointer) ((typeof(pointer))cleanup_take(&(pointer)))
 
 #endif

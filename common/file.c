@@ -125,7 +125,7 @@ ssize_t file_read_start(const char *path, char *out, size_t size) {
   return len ? (ssize_t)len : n;
 }
 
-static _Thread_local int remove_errno; /* of the first failure: nftw() passes no argument */
+static thread_local int remove_errno; /* of the first failure: nftw() passes no argument */
 
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw) {
   (void)st;

@@ -7,7 +7,7 @@
 /* Items with `next`: removes the item, if it is in the list. */
 #define LIST_UNLINK(head, item)                                                                                                                      \
   do {                                                                                                                                               \
-    __typeof__(head) *at_ = &(head);                                                                                                                 \
+    typeof(head) *at_ = &(head);                                                                                                                     \
     while (*at_ && *at_ != (item))                                                                                                                   \
       at_ = &(*at_)->next;                                                                                                                           \
     if (*at_)                                                                                                                                        \

@@ -183,8 +183,8 @@ void log_event(enum log_level level, const char *msg, ...) {
 }
 
 static char *number_slot(void) {
-  static _Thread_local char slots[16][24];
-  static _Thread_local unsigned next;
+  static thread_local char slots[16][24];
+  static thread_local unsigned next;
   return slots[next++ % 16];
 }
 

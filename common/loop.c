@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -109,7 +110,7 @@ void loop_timer_at(struct loop *loop, struct loop_timer *timer, int64_t at) {
 
 void loop_timer_in(struct loop *loop, struct loop_timer *timer, int64_t delay) {
   int64_t at;
-  if (__builtin_add_overflow(loop->now, delay, &at))
+  if (ckd_add(&at, loop->now, delay))
     at = INT64_MAX;
   loop_timer_at(loop, timer, at);
 }

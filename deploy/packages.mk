@@ -65,7 +65,8 @@ deb:
 	@deploy/debian/build $(DEBDIR)/stage $(DEBDIR) $(VERSION) $(DEB_REVISION) $(CROSS) $(if $(CROSS),$(B)/bin)
 	@rm -rf $(DEBDIR)/stage
 
-CROSS_CC = CC='$(TRIPLET)-gcc --sysroot=$(abspath $(BUILT))/sysroot' STRIP=$(TRIPLET)-strip
+# Debian 12's cross GCC does not support C23.
+CROSS_CC = CC='clang-22 --target=$(TRIPLET) --sysroot=$(abspath $(BUILT))/sysroot' STRIP=$(TRIPLET)-strip
 cross:
 	@deploy/release/sysroot $(CROSS) $(BUILT)/sysroot
 	@$(MAKE) --no-print-directory B=$(BUILT) $(CROSS_CC) all
@@ -117,4 +118,4 @@ release-architecture:
 	@$(if $(CROSS),deploy/wasm/fetch $(BUILT)/bin $(firstword $(subst -, ,$(TRIPLET))))
 	@$(MAKE) --no-print-directory deb DEBDIR=$(RELEASE_INPUT)/$(ARCH)/deb
 	@$(MAKE) --no-print-directory install B=$(BUILT) $(if $(CROSS),$(CROSS_CC)) DESTDIR=$(abspath $(RELEASE_INPUT))/$(ARCH)/stage PREFIX=/usr/local >/dev/null
-	@/usr/bin/python3 -B deploy/release/downloads.py $(ARCH) $(RELEASE_INPUT)/$(ARCH) $(BUILT) $(B)/release-cache/$(ARCH)
+	@python3 -B deploy/release/downloads.py $(ARCH) $(RELEASE_INPUT)/$(ARCH) $(BUILT) $(B)/release-cache/$(ARCH)

@@ -25,7 +25,7 @@
   X(SSL_new) X(SSL_free) X(SSL_set_fd) X(SSL_ctrl) X(SSL_set_connect_state) X(SSL_read) X(SSL_write) X(SSL_get_error) X(ERR_clear_error)
 
 static struct {
-#define X(name) __typeof__(name) *name; /* NOLINT(bugprone-macro-parentheses) */
+#define X(name) typeof(name) *name; /* NOLINT(bugprone-macro-parentheses) */
   FUNCTIONS(X)
 #undef X
   SSL_CTX *ctx; /* NULL until all are loaded */

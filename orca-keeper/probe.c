@@ -1,5 +1,7 @@
 #include "orca-keeper/probe.h"
 
+#include <stdckdint.h>
+
 #include "common/loop.h"
 
 /* Offsets of the early attempts from `base`. */
@@ -62,9 +64,9 @@ void keeper_probe_begin(struct keeper_probe *p, enum keeper_probe_kind kind, con
   p->phase = (int64_t)((mixed >> 1) % (uint64_t)rules->interval);
   int64_t due = started + rules->initial_delay;
   p->base = due > now ? due : now;
-  if (__builtin_add_overflow(started, rules->start_limit, &p->counts_from))
+  if (ckd_add(&p->counts_from, started, rules->start_limit))
     p->counts_from = INT64_MAX;
-  if (!rules->passes_after || __builtin_add_overflow(started, rules->passes_after, &p->passes_at))
+  if (!rules->passes_after || ckd_add(&p->passes_at, started, rules->passes_after))
     p->passes_at = KEEPER_NEVER;
   if (!waits_for_success(p)) {
     p->next_at = on_grid(p, p->base);

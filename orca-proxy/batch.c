@@ -2,7 +2,7 @@
 
 #include "orca-proxy/conn.h"
 
-_Static_assert(BATCH_READ_BYTES >= FIRST_READ, "an early read fits into its buffer");
+static_assert(BATCH_READ_BYTES >= FIRST_READ, "an early read fits into its buffer");
 
 /* Returns whether the socket's event leads to a read of a new head, whatever other events of the round do first, unless they close it. */
 static bool expects_head(const struct sock *s) {

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -30,7 +31,7 @@ struct step {
 
 static int64_t add_delay(int64_t from, uint64_t delay) {
   int64_t at;
-  if (delay > INT64_MAX || __builtin_add_overflow(from, (int64_t)delay, &at))
+  if (delay > INT64_MAX || ckd_add(&at, from, (int64_t)delay))
     return ROLLOUT_NEVER;
   return at;
 }

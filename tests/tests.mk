@@ -93,19 +93,19 @@ endef
 # A fuzzer of a daemon's (or orcactl's) parser is named fuzz_DAEMON_what.c and linked with that archive, built for fuzzing.
 OBJECTS += $(FUZZ_C:%.c=$(B)/%.o) $(B)/tests/fuzz/replay.o
 FUZZERS := $(patsubst %.c,$(B)/fuzz/%,$(notdir $(FUZZ_C)))
-FUZZ_CFLAGS := -std=gnu17 -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -D_GNU_SOURCE -DORCA_FUZZ=1 -I. -I$(B)/gen $(LLHTTP_CPPFLAGS)
+FUZZ_CFLAGS := -std=gnu23 -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -D_GNU_SOURCE -DORCA_FUZZ=1 -I. -I$(B)/gen $(LLHTTP_CPPFLAGS)
 $(B)/fuzz/obj/%.o: %.c | $(GEN_H)
 	@mkdir -p $(@D)
 	$(call say,CC)
-	$(Q)clang $(FUZZ_CFLAGS) -MMD -MP -c -o $@ $<
+	$(Q)clang-22 $(FUZZ_CFLAGS) -MMD -MP -c -o $@ $<
 $(B)/fuzz/obj/gen/%.o: $(B)/gen/%.c
 	@mkdir -p $(@D)
 	$(call say,CC)
-	$(Q)clang $(FUZZ_CFLAGS) -c -o $@ $<
+	$(Q)clang-22 $(FUZZ_CFLAGS) -c -o $@ $<
 $(B)/fuzz/obj/llhttp/%.o: $(LLHTTP)/%.c
 	@mkdir -p $(@D)
 	$(call say,CC)
-	$(Q)clang $(FUZZ_CFLAGS) -DLLHTTP_STRICT_MODE=1 -w -c -o $@ $<
+	$(Q)clang-22 $(FUZZ_CFLAGS) -DLLHTTP_STRICT_MODE=1 -w -c -o $@ $<
 $(B)/fuzz/libcommon.a: $(COMMON_C:%.c=$(B)/fuzz/obj/%.o) $(PROTOS:%.proto=$(B)/fuzz/obj/gen/%.pb-c.o) $(addprefix $(B)/fuzz/obj/llhttp/,llhttp.o api.o http.o)
 	@rm -f $@
 	$(call say,AR)
@@ -122,7 +122,7 @@ $(foreach f,$(notdir $(REPLAYS)),$(eval $(call REPLAY_RULE,$(f))))
 define FUZZ_RULE
 $(B)/fuzz/$(1): $(B)/fuzz/obj/$(call fuzz_object,$(1)) $(patsubst %,$(B)/fuzz/%.a,$(call fuzz_daemon,$(1))) $(B)/fuzz/libcommon.a
 	$$(call say,LD)
-	$$(Q)clang -fsanitize=fuzzer,address,undefined -Wl,--as-needed -o $$@ $$^ $$(LIBS)
+	$$(Q)clang-22 -fsanitize=fuzzer,address,undefined -Wl,--as-needed -o $$@ $$^ $$(LIBS)
 endef
 $(foreach f,$(notdir $(FUZZERS)),$(eval $(call FUZZ_RULE,$(f))))
 
@@ -176,5 +176,5 @@ docs: $(B)/tests/spec-reference $(B)/bin/orcactl
 .PHONY: picture
 picture: all web
 	@deploy/local/deps test
-	@/usr/bin/python3 tests/tools/tui_picture.py
-	@/usr/bin/python3 tests/tools/web_picture.py
+	@tests/python tests/tools/tui_picture.py
+	@tests/python tests/tools/web_picture.py

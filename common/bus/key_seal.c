@@ -6,7 +6,7 @@
 
 #include "common/crypto/crypto.h"
 
-_Static_assert(KEY_SEAL_OVERHEAD == crypto_box_SEALBYTES, "what libsodium adds");
+static_assert(KEY_SEAL_OVERHEAD == crypto_box_SEALBYTES, "what libsodium adds");
 
 int key_seal(const char *public_key, const void *data, size_t len, uint8_t *out, struct err *err) {
   uint8_t key[32];

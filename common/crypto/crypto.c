@@ -34,8 +34,8 @@ int crypto_random_id(char *out, size_t len, struct err *err) {
   return 0;
 }
 
-_Static_assert(sizeof(crypto_hash_sha256_state) <= sizeof(struct crypto_sha256), "room for libsodium's state");
-_Static_assert(_Alignof(crypto_hash_sha256_state) <= _Alignof(struct crypto_sha256), "alignment of libsodium's state");
+static_assert(sizeof(crypto_hash_sha256_state) <= sizeof(struct crypto_sha256), "room for libsodium's state");
+static_assert(alignof(crypto_hash_sha256_state) <= alignof(struct crypto_sha256), "alignment of libsodium's state");
 
 void crypto_sha256_start(struct crypto_sha256 *hash) {
   crypto_hash_sha256_init((crypto_hash_sha256_state *)hash);
@@ -91,7 +91,7 @@ static void make_table_key(void) {
 uint64_t crypto_table_hash(const void *data, size_t len) {
   static pthread_once_t once = PTHREAD_ONCE_INIT;
   uint64_t hash;
-  _Static_assert(sizeof hash == crypto_shorthash_BYTES, "64 bits");
+  static_assert(sizeof hash == crypto_shorthash_BYTES, "64 bits");
   pthread_once(&once, make_table_key);
   crypto_shorthash((unsigned char *)&hash, data, len, table_key);
   return hash;

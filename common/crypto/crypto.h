@@ -18,7 +18,7 @@ int crypto_random_id(char *out, size_t len, struct err *err);
 void crypto_sha256(const void *data, size_t len, uint8_t out[32]);
 /* The same in pieces; plain memory, nothing to free. */
 struct crypto_sha256 {
-  _Alignas(16) uint8_t state[128];
+  alignas(16) uint8_t state[128];
 };
 void crypto_sha256_start(struct crypto_sha256 *hash);
 void crypto_sha256_add(struct crypto_sha256 *hash, const void *data, size_t len);

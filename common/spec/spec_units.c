@@ -1,5 +1,6 @@
 #include "common/spec/spec_units.h"
 
+#include <stdckdint.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -30,7 +31,7 @@ static const struct unit *find(const struct unit *units, size_t count, const cha
 static const char *digits(const char *s, uint64_t *ret, bool *overflow) {
   uint64_t v = 0;
   for (; *s >= '0' && *s <= '9'; s++)
-    if (__builtin_mul_overflow(v, 10u, &v) || __builtin_add_overflow(v, (uint64_t)(*s - '0'), &v))
+    if (ckd_mul(&v, v, 10u) || ckd_add(&v, v, (uint64_t)(*s - '0')))
       *overflow = true;
   *ret = v;
   return s;
@@ -47,7 +48,7 @@ int spec_parse_duration(const char *text, uint64_t *ret_ms, struct err *err) {
     const struct unit *u = unit > s ? find(durations, sizeof durations / sizeof *durations, unit, len) : NULL;
     if (!u || u->size >= last) /* "1h30m", but not "30m1h" */
       return err_set(err, ERR_INVALID, "invalid duration: expected a value like \"500ms\", \"30s\", \"5m\", \"2h\" or \"14d\"");
-    if (__builtin_mul_overflow(n, u->size, &n) || __builtin_add_overflow(total, n, &total))
+    if (ckd_mul(&n, n, u->size) || ckd_add(&total, total, n))
       overflow = true;
     last = u->size;
     s = unit + len;
@@ -77,8 +78,7 @@ int spec_parse_size(const char *text, uint64_t *ret_bytes, struct err *err) {
   if (!u)
     return err_set(err, ERR_INVALID, "invalid size: expected a value like \"512Mi\", \"1Gi\" or \"512M\", or a number of bytes");
   uint64_t bytes, part;
-  if (overflow || __builtin_mul_overflow(whole, u->size, &bytes) || __builtin_mul_overflow(fraction, u->size, &part) ||
-      __builtin_add_overflow(bytes, part / scale, &bytes) || bytes > INT64_MAX)
+  if (overflow || ckd_mul(&bytes, whole, u->size) || ckd_mul(&part, fraction, u->size) || ckd_add(&bytes, bytes, part / scale) || bytes > INT64_MAX)
     return err_set(err, ERR_INVALID, "the size is too large");
   *ret_bytes = bytes;
   return 0;

@@ -13,7 +13,7 @@
 struct tree_chunk {
   struct tree_chunk *next;
   size_t used, size;
-  _Alignas(16) char data[];
+  alignas(16) char data[];
 };
 
 /* ---- memory ---- */

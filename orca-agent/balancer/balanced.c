@@ -158,7 +158,7 @@ static void list_reachable(const Node__ServiceTargets *targets, const struct bal
   to->reachable_count = kept;
 }
 
-_Static_assert(OVERLAY_NODES <= 32, "each node needs a bit");
+static_assert(OVERLAY_NODES <= 32, "each node needs a bit");
 
 uint32_t balanced_nodes(const Node__Overlay *overlay) {
   uint32_t nodes = 0;

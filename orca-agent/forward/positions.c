@@ -42,7 +42,7 @@ int positions_open(struct positions *p, const char *dir, struct err *err) {
   if (snprintf(p->path, sizeof p->path, "%s/positions", dir) >= (int)sizeof p->path - 8)
     return err_set(err, ERR_INVALID, "%.100s…: the path is too long", dir);
   snprintf(p->temporary, sizeof p->temporary, "%.4080s.new", p->path);
-  _Static_assert(INSTANCE_ID_MAX == 192 && LOG_MARK_TEXT == 48, "fscanf reads so many");
+  static_assert(INSTANCE_ID_MAX == 192 && LOG_MARK_TEXT == 48, "fscanf reads so many");
   FILE *f = fopen(p->path, "re");
   if (!f)
     return errno == ENOENT ? 0 : err_errno(err, errno, "%s", p->path);

@@ -13,7 +13,7 @@
 /* A stamp is a byte with these flags and a length, then that many bytes of the distance from the previous timestamp. */
 enum { STAMP_LENGTH = 15, STAMP_EARLIER = 16, STAMP_STDERR = 32, STAMP_PARTIAL = 64 };
 
-_Static_assert(sizeof(struct log_block) == 80 && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the header is stored as it is");
+static_assert(sizeof(struct log_block) == 80 && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the header is stored as it is");
 
 static uint8_t *append(struct buf *to, size_t len) {
   if (buf_reserve(to, len + 1) < 0)

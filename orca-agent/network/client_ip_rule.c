@@ -16,7 +16,7 @@
 #define USERDATA_COMMENT 0
 #define EXPRESSION_COUNT 3
 
-_Static_assert(CLIENT_IP_ADDRESS_OFFSET == CLIENT_IP_OPTION_OFFSET + NFT_REG32_SIZE, "the address must land in the second register");
+static_assert(CLIENT_IP_ADDRESS_OFFSET == CLIENT_IP_OPTION_OFFSET + NFT_REG32_SIZE, "the address must land in the second register");
 
 struct attribute {
   uint16_t type; /* 0 ends a list */
@@ -77,7 +77,7 @@ static struct nlmsghdr *put_rule(void *at, const char *table, const char *chain)
 }
 
 int client_ip_rule_insert(const char *table, const char *chain, struct err *err) {
-  _Alignas(struct nlmsghdr) char space[4096] = "";
+  alignas(struct nlmsghdr) char space[4096] = "";
   size_t len = put_message(space, NFNL_MSG_BATCH_BEGIN, 0)->nlmsg_len;
   len += put_rule(space + len, table, chain)->nlmsg_len;
   len += put_message(space + len, NFNL_MSG_BATCH_END, 0)->nlmsg_len;
@@ -116,7 +116,7 @@ static int inspect_rule(const struct nlmsghdr *rule, void *found) {
 }
 
 bool client_ip_rule_is_missing(const char *table, const char *chain) {
-  _Alignas(struct nlmsghdr) char space[8192] = "";
+  alignas(struct nlmsghdr) char space[8192] = "";
   struct nlmsghdr *request = put_message(space, NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETRULE, NLM_F_DUMP);
   mnl_attr_put_strz(request, NFTA_RULE_TABLE, table);
   mnl_attr_put_strz(request, NFTA_RULE_CHAIN, chain);

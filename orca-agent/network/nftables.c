@@ -95,7 +95,7 @@ struct query {
 };
 
 static int exchange(struct mnl_socket *socket, const struct query *query) {
-  _Alignas(struct nlmsghdr) char space[MESSAGE_MAX] = "";
+  alignas(struct nlmsghdr) char space[MESSAGE_MAX] = "";
   struct nlmsghdr *message = mnl_nlmsg_put_header(space);
   message->nlmsg_type = NFNL_SUBSYS_NFTABLES << 8 | query->type;
   message->nlmsg_flags = NLM_F_REQUEST | query->flags;

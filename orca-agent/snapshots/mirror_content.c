@@ -102,7 +102,7 @@ static int mirror_segment(const struct job *job, uint8_t *buffer, off_t start, s
 
 static void *work(void *arg) {
   struct job *job = arg;
-  _Alignas(BLOCK) uint8_t buffer[2 * CHUNK]; /* the kernel copies much faster into page-aligned memory */
+  alignas(BLOCK) uint8_t buffer[2 * CHUNK]; /* the kernel copies much faster into page-aligned memory */
   struct err err;
 
   while (!job->failed) {

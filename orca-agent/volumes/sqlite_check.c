@@ -18,7 +18,7 @@
 #define FUNCTIONS(X) X(open_v2) X(exec) X(errmsg) X(close) X(collation_needed) X(create_collation)
 
 static struct {
-#define X(name) __typeof__(sqlite3_##name) *name;
+#define X(name) typeof(sqlite3_##name) *name;
   FUNCTIONS(X)
 #undef X
 } sqlite;

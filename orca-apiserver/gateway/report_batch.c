@@ -512,7 +512,7 @@ static bool is_kind(const char *text) {
 
 /* An agent repeats an unacknowledged event at the same position of its next report. The position also orders the events of one millisecond. */
 static uint32_t repeatable_id(const Model__Event *event, size_t position) {
-  _Static_assert(API_REPORT_EVENTS_MAX <= 64, "the position has 6 bits");
+  static_assert(API_REPORT_EVENTS_MAX <= 64, "the position has 6 bits");
   AUTO_BUF struct buf packed = BUF_INIT(4096);
   uint8_t hash[32];
   if (pb_pack(&event->base, &packed) < 0)

@@ -6,7 +6,7 @@
 /* A route without a permission doesn't compile: the argument can't be omitted, and 0 is refused here. */
 #define PERMISSION(p)                                                                                                                                \
   ((enum api_permission)((p) + 0 * sizeof(struct {                                                                                                   \
-                                 _Static_assert((p) != 0 && (p) < API_PERM_END, "a route needs a permission");                                       \
+                                 static_assert((p) != 0 && (p) < API_PERM_END, "a route needs a permission");                                        \
                                  int is_one;                                                                                                         \
                                })))
 #define ROUTE(method, path, permission, handler, query, takes, gives, summary)                                                                       \

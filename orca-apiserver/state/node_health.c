@@ -22,7 +22,7 @@ static const struct {
               {MODEL__NODE_FAULT_KIND__FAULT_BALANCING, "balancing"}, {MODEL__NODE_FAULT_KIND__FAULT_DOCKER_FIREWALL, "firewall"},
               {MODEL__NODE_FAULT_KIND__FAULT_UNKNOWN, "other"}};
 #define CHECKS (sizeof checks / sizeof *checks)
-_Static_assert(CHECKS + 1 <= NODE_PROBLEMS_MAX, "one problem for each check, and Docker");
+static_assert(CHECKS + 1 <= NODE_PROBLEMS_MAX, "one problem for each check, and Docker");
 
 static size_t check_of(const Model__NodeFault *fault) {
   size_t i = 0;

@@ -169,7 +169,7 @@ static void take_answer(struct dns_request *r, uint8_t *answer, size_t len) {
     finish(r, answer, len);
 }
 
-static void unreachable(struct dns_request *r) {
+static void upstream_unreachable(struct dns_request *r) {
   close_socket(r);
   if (r->tries >= r->forwarder->server_count) /* all were asked, and what refuses a connection does so again */
     fail(r);
@@ -183,7 +183,7 @@ static void on_datagram(struct dns_request *r) {
   if (n >= 0)
     take_answer(r, answer, (size_t)n);
   else if (errno != EAGAIN && errno != EINTR)
-    unreachable(r);
+    upstream_unreachable(r);
 }
 
 static bool is_error(ssize_t n) {
@@ -195,13 +195,13 @@ static void send_stream(struct dns_request *r) {
   ssize_t n = send(r->io.fd, r->query + r->sent, PREFIX + r->len - r->sent, MSG_NOSIGNAL);
   r->sent += n > 0 ? (size_t)n : 0;
   if (is_error(n) || (r->sent == PREFIX + r->len && loop_io_change(r->forwarder->loop, &r->io, EPOLLIN, &err) < 0))
-    unreachable(r);
+    upstream_unreachable(r);
 }
 
 static void receive_stream(struct dns_request *r) {
   ssize_t n = buf_read(&r->answer, r->io.fd, r->answer.cap - r->answer.len);
   if (n == 0 || is_error(n)) {
-    unreachable(r);
+    upstream_unreachable(r);
     return;
   }
   uint8_t *data = r->answer.data;

@@ -1,5 +1,6 @@
 #include "orca-proxy/h2/h2_wire.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,7 +15,7 @@ static void *allocate(size_t size, void *recycler) {
 
 static void *allocate_zeroed(size_t count, size_t size, void *recycler) {
   size_t total;
-  return __builtin_mul_overflow(count, size, &total) ? NULL : recycler_get_zeroed(recycler, total);
+  return ckd_mul(&total, count, size) ? NULL : recycler_get_zeroed(recycler, total);
 }
 
 static void *reallocate(void *memory, size_t size, void *recycler) {

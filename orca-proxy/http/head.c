@@ -322,7 +322,7 @@ struct counts {
 
 static void count_fields(const struct head *h, struct counts *n) {
   uint8_t of[FIELD_ID_COUNT] = {0};
-  _Static_assert(HEAD_FIELDS_MAX <= UINT8_MAX, "a count must fit");
+  static_assert(HEAD_FIELDS_MAX <= UINT8_MAX, "a count must fit");
   for (unsigned i = 0; i < h->count; i++)
     of[h->fields[i].id]++;
 

@@ -317,7 +317,7 @@ static void on_datagram(void *arg, uint32_t events) {
   (void)events;
   for (int i = 0; i < AT_ONCE; i++) {
     struct sockaddr_storage addr = {0};
-    _Alignas(struct cmsghdr) uint8_t control[256];
+    alignas(struct cmsghdr) uint8_t control[256];
     struct iovec iov = {.iov_base = r->data, .iov_len = sizeof r->data};
     struct msghdr message = {
         .msg_name = &addr, .msg_namelen = sizeof addr, .msg_iov = &iov, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof control};

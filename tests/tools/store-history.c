@@ -47,7 +47,7 @@ struct history {
   bool answered;
 };
 
-static _Noreturn void fail(const char *what) {
+[[noreturn]] static void fail(const char *what) {
   fprintf(stderr, "store-history: %s\n", what);
   exit(1);
 }

@@ -6,7 +6,7 @@
 
 #define KEY(text, reach)                                                                                                                             \
   .name = (text), .reaches = (enum spec_reach)((reach) + 0 * sizeof(struct {                                                                         \
-                                                           _Static_assert((reach) >= REACH_NOTHING, "a key declares what it reaches");               \
+                                                           static_assert((reach) >= REACH_NOTHING, "a key declares what it reaches");                \
                                                            int is_one;                                                                               \
                                                          }))
 

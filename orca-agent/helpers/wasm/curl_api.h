@@ -15,7 +15,7 @@
 /* clang-format on */
 
 struct curl_api {
-#define X(name) __typeof__(curl_##name) *name;
+#define X(name) typeof(curl_##name) *name;
   CURL_FUNCTIONS(X)
 #undef X
 };

@@ -17,7 +17,7 @@
 
 #define LOG_BYTES_MAX ((uint64_t)256 << 10) /* tests stream gigabytes of logs */
 #define RECENT_SLOTS 1024
-#define REAL(name) ((__typeof__(&name))dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(&name))dlsym(RTLD_NEXT, #name))
 
 struct record {
   uint32_t stream; /* 0: a complete response. Later records of a stream have only this field and a body. */

@@ -13,7 +13,8 @@ from collections.abc import Callable, Iterator
 from api_responses.validation import Json, Response, Validator
 
 SOURCE = pathlib.Path(__file__).resolve().with_name("recorder.c")
-LIBRARY = SOURCE.parents[3] / "build/tests/api-recorder.so"
+ROOT = SOURCE.parents[3]
+LIBRARY = ROOT / "build/tests/api-recorder.so"
 RECORD = struct.Struct("6I")
 
 
@@ -25,8 +26,9 @@ def library() -> pathlib.Path:
 
     LIBRARY.parent.mkdir(parents=True, exist_ok=True)
     new = LIBRARY.with_suffix(f".{os.getpid()}")
+    compiler = subprocess.check_output([ROOT / "deploy/local/compiler"], text=True, timeout=30).strip()
     # libmicrohttpd is not linked, because the other daemons must not load it. Its functions are bound on first use.
-    subprocess.run(["cc", "-std=gnu17", "-D_GNU_SOURCE", "-O2", "-Wall", "-shared", "-fPIC", "-Wl,-z,lazy", "-o", new, SOURCE], check=True, timeout=120)
+    subprocess.run([compiler, "-std=gnu23", "-D_GNU_SOURCE", "-O2", "-Wall", "-shared", "-fPIC", "-Wl,-z,lazy", "-o", new, SOURCE], check=True, timeout=120)
     return new.replace(LIBRARY)
 
 

@@ -20,7 +20,7 @@
 #define FAULTY (6000 * MS)
 #define HEALED (12000 * MS)
 
-static const uint8_t cluster[DLOG_CLUSTER_ID] = "simulatedcluster";
+[[gnu::nonstring]] static const uint8_t cluster[DLOG_CLUSTER_ID] = "simulatedcluster";
 
 enum what { DELIVER, SYNC, TICK, CLIENT, NEMESIS, RESTART, SNAPSHOT_SENT, FALL, HEAL };
 

@@ -551,13 +551,12 @@ static int compile(const char *permission) {
   assert_non_null(cut);
   *cut = 0;
   snprintf(include, sizeof include, "-I%s/gen", self);
-  const char *cc = getenv("CC");
   pid_t pid = fork();
   assert_true(pid >= 0);
   if (pid == 0) {
     if (!freopen("/dev/null", "w", stderr))
       _exit(126);
-    execlp(cc && *cc && !strchr(cc, ' ') ? cc : "cc", "cc", "-D_GNU_SOURCE", "-std=gnu17", "-I.", include, "-fsyntax-only", path, (char *)NULL);
+    execlp("sh", "sh", "-c", "exec ${CC:-$(deploy/local/compiler)} -D_GNU_SOURCE -std=gnu23 -I. -fsyntax-only \"$@\"", "sh", include, path, nullptr);
     _exit(127);
   }
   int status = 0;

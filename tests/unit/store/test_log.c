@@ -22,7 +22,7 @@
 #define FIRST DIR "/0000000000000001.log"
 #define HINT DIR "/synced"
 
-static const uint8_t cluster[DLOG_CLUSTER_ID] = "a-cluster-of-two";
+[[gnu::nonstring]] static const uint8_t cluster[DLOG_CLUSTER_ID] = "a-cluster-of-two";
 
 static struct dlog *open_log(struct simdisk *s, struct dlog_found *found, struct err *err) {
   struct dlog_options o = {.dir = DIR, .disk = simdisk_disk(s), .segment_size = 65536};

@@ -13,7 +13,7 @@
 
 #define DIR "snap"
 
-static const uint8_t cluster[SNAPSHOT_CLUSTER_ID] = "a-cluster-of-two";
+[[gnu::nonstring]] static const uint8_t cluster[SNAPSHOT_CLUSTER_ID] = "a-cluster-of-two";
 
 static int make(struct simdisk *s, uint64_t index, uint64_t term, size_t len, struct err *err) {
   struct disk *d = simdisk_disk(s);

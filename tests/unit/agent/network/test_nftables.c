@@ -57,7 +57,7 @@ static void on_ended(void *arg, const char *output, const struct err *err) {
     outcome->err = *err;
 }
 
-static struct outcome call_nft(__typeof__(nftables_run) *start, const char *commands) {
+static struct outcome call_nft(typeof(nftables_run) *start, const char *commands) {
   struct loop *loop = loop_new(NULL, NULL);
   struct nftables_call call = {0};
   struct outcome outcome = {0};
