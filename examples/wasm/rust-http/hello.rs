@@ -2,12 +2,12 @@
 //   rustup target add wasm32-wasip2
 //   cargo build --release --target wasm32-wasip2
 use std::io::Write;
-use wasi::http::types::{Fields, IncomingRequest, OutgoingBody, OutgoingResponse, ResponseOutparam};
+use wasip2::http::types::{Fields, IncomingRequest, OutgoingBody, OutgoingResponse, ResponseOutparam};
 
 struct Hello;
-wasi::http::proxy::export!(Hello);
+wasip2::http::proxy::export!(Hello);
 
-impl wasi::exports::http::incoming_handler::Guest for Hello {
+impl wasip2::exports::http::incoming_handler::Guest for Hello {
     fn handle(request: IncomingRequest, out: ResponseOutparam) {
         let target = request.path_with_query().unwrap_or_default();
         let name = target.split_once('?').map_or("world", |(_, query)| query);
