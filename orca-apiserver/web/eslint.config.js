@@ -1,7 +1,8 @@
 import hooks from "eslint-plugin-react-hooks";
+import { defineConfig } from "eslint/config";
 import tseslint from "typescript-eslint";
 
-export default tseslint.config({ ignores: ["src/api/schema.d.ts"] }, ...tseslint.configs.strictTypeChecked, {
+export default defineConfig({ ignores: ["src/api/schema.d.ts"] }, tseslint.configs.strictTypeChecked, {
   languageOptions: { parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname } },
   plugins: { "react-hooks": hooks },
   rules: {

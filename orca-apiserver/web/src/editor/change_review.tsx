@@ -1,6 +1,6 @@
 /** The last step of every form that changes services: the file and its plan, then the deploy or commit of exactly that, live. */
 import type { VNode } from "preact";
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { isConflict } from "../api/client.js";
 import { may } from "../api/session.js";
 import { Words } from "../ui/links.js";
@@ -57,7 +57,8 @@ export function ChangeReview(props: ChangeReviewProps): VNode {
   latest.current = props;
   useLayoutEffect(() => () => { end.abort(); }, [end]);
   const hasBegun = useRef(false);
-  useEffect(() => {
+  /* A layout effect is cleaned up as the review closes, so a late response cannot reach the parent's callbacks. */
+  useLayoutEffect(() => {
     let isCurrent = true;
     if (!hasBegun.current)
       makePlan(draft, onlyNew).then((planned) => { if (isCurrent) setAnswer({ of: draft, planned }); }, (error: unknown) => {

@@ -48,7 +48,7 @@ function Editing({ project: given, own }: { readonly project: string; readonly o
   const [etag, setEtag] = useState(own?.etag);
   const [conflict, setConflict] = useState<string>();
   const [failure, setFailure] = useState<unknown>();
-  const deployedText = useRef<string>();
+  const deployedText = useRef<string>(undefined);
   const result = useRef<HTMLDivElement>(null);
   const wrong = useMemo(() => (format === "toml" ? syntaxError(text) : undefined), [format, text]);
   const faults = useMemo(() => ((wrong ?? refusal) === undefined ? [] : faultsOf(wrong ?? refusal, { text, format })), [wrong, refusal, text, format]);

@@ -74,12 +74,14 @@ interface Value<T> {
   readonly onChange: (value: T) => void;
 }
 
-type InputProps = Pick<InputHTMLAttributes, "name" | "placeholder" | "required" | "pattern" | "min" | "max" | "minLength" | "autofocus" | "autocomplete" | "disabled" | "list">;
+type InputProps = Pick<InputHTMLAttributes, "name" | "placeholder" | "required" | "pattern" | "min" | "max" | "minLength" | "autofocus" | "autocomplete" | "disabled"> & { readonly list?: string };
 
 export function TextField({ label, hint, error, id, value, onChange, type = "text", ...input }: FieldProps & Value<string> & InputProps & { readonly type?: "text" | "password" | "number" | "url" }): VNode {
+  /* Preact declares separate attributes for each input type, and accepts no union of types. */
+  const inputType = type as "text";
   return (
     <Field label={label} hint={hint} error={error} id={id}>
-      {(control) => <input autocomplete="off" autocapitalize="off" spellcheck={false} {...input} {...control} type={type as "text"} value={value} onInput={(event) => { onChange(event.currentTarget.value); }} />}
+      {(control) => <input autocomplete="off" autocapitalize="off" spellcheck={false} {...input} {...control} type={inputType} value={value} onInput={(event) => { onChange(event.currentTarget.value); }} />}
     </Field>
   );
 }

@@ -1,6 +1,5 @@
 /** xterm.js creates <style> elements and style attributes, which the page's Content-Security-Policy refuses. It permits the same rules as adopted
  * style sheets and as properties, so that is what they become until the signal is aborted. */
-// eslint-disable-next-line @typescript-eslint/no-deprecated -- the overload for any name
 const create = (name: string): HTMLElement => Document.prototype.createElement.call(document, name);
 
 function styleElement(signal: AbortSignal): HTMLElement {

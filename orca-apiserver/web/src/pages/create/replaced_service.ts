@@ -26,7 +26,7 @@ function withRows(rows: readonly Variable[], added: readonly Variable[]): readon
 
 export function useReplacedService(setVariables: (change: (rows: readonly Variable[]) => readonly Variable[]) => void): Replacing {
   const [replaced, setReplaced] = useState<Replaced>();
-  const latest = useRef<{ readonly of: string; readonly result: Promise<Replaced | undefined> }>();
+  const latest = useRef<{ readonly of: string; readonly result: Promise<Replaced | undefined> }>(undefined);
 
   const adopt: Replacing["adopt"] = (project, { format, services }, front) => {
     const isProcfile = format === "procfile";

@@ -14,7 +14,7 @@ export interface Asking<T> {
 /** `question` identifies the input. Results of earlier questions are dropped. */
 export function useAnswer<T>(question: string, request: () => Promise<T>): Asking<T> {
   const [last, setLast] = useState<{ readonly of: string; readonly answer?: T; readonly error?: unknown }>();
-  const running = useRef<{ readonly of: string; readonly answer: Promise<T> }>();
+  const running = useRef<{ readonly of: string; readonly answer: Promise<T> }>(undefined);
 
   const ask = (): Promise<T> => {
     if (running.current?.of === question) return running.current.answer;

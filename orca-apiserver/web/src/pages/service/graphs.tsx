@@ -42,7 +42,7 @@ interface GraphProps {
 
 function Graph({ service, metric, data, interval }: GraphProps): VNode {
   const box = useRef<HTMLDivElement>(null);
-  const plot = useRef<ReturnType<typeof createPlot>>();
+  const plot = useRef<ReturnType<typeof createPlot>>(undefined);
   const [hovered, setHovered] = useState<number>();
   const { title, format } = METRICS[metric];
 

@@ -1,6 +1,6 @@
 /** A shell in a running container of a service, and a console in a one-off container. */
 import type { VNode } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { errorText } from "../../api/client.js";
 import { Badge } from "../../ui/badge.js";
 import { Empty } from "../../ui/layout.js";
@@ -15,7 +15,8 @@ function Session({ target }: { readonly target: Target }): VNode {
   const [waiting, setWaiting] = useState("");
   const [notes, setNotes] = useState<readonly string[]>([]);
   const [end, setEnd] = useState<{ readonly text: string; readonly isFault: boolean }>();
-  useEffect(() => {
+  /* A layout effect closes the terminal before its element is removed, which would resize it. */
+  useLayoutEffect(() => {
     const leaving = new AbortController();
     const listener = { onOpen: () => { setOpen(true); }, onWaiting: setWaiting, onNotes: setNotes, onEnd: (text: string, isFault: boolean) => { setEnd({ text, isFault }); } };
     setOpen(false);
