@@ -8,13 +8,13 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PYTHON_VERSION = "0.25.1"
 JS_VERSION = "0.23.0"
-JCO_VERSION = "1.42.0"
+JCO_VERSION = "1.43.0"
 WIT_VERSION = "0.2.12"  # that jco ships
 WASI_VERSION = "0.2.10"  # that the engine of componentize-js exports; the interfaces are the same
 
 
 def js_packages() -> pathlib.Path:
-    root = ROOT / "build/componentize-js" / JS_VERSION
+    root = ROOT / "build/componentize-js" / f"{JS_VERSION}-{JCO_VERSION}"
     if not (root / "node_modules/.bin/jco").exists():
         subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", root, f"@bytecodealliance/componentize-js@{JS_VERSION}",
                         f"@bytecodealliance/jco@{JCO_VERSION}"], check=True, timeout=900)
