@@ -9,7 +9,7 @@ from orca import ROOT
 
 def run_python(requirement: str, *args: str) -> "subprocess.CompletedProcess[str]":
     """requirement: "NAME==VERSION", which is installed at its first use."""
-    folder = ROOT / "build/tests/pypi" / requirement
+    folder = ROOT / "build/tests/pypi" / sys.implementation.cache_tag / requirement  # wheels are specific to a Python version
     folder.parent.mkdir(parents=True, exist_ok=True)
     with open(folder.parent / "lock", "wb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

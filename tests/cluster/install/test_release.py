@@ -256,7 +256,7 @@ def test_the_downloads_are_signed_and_described(released: PackageRepo) -> None:
 
     validation = ("from cyclonedx.schema import SchemaVersion; from cyclonedx.validation.json import JsonStrictValidator;"
                   f"error = JsonStrictValidator(SchemaVersion.V1_5).validate_str(open('{path}').read()); assert not error, error")
-    done = run_python("cyclonedx-python-lib[json-validation]==11.5.0", "-c", validation)
+    done = run_python("cyclonedx-python-lib[json-validation]==11.14.0", "-c", validation)
     assert done.returncode == 0, done.stderr
 
 

@@ -10,8 +10,8 @@ import zipfile
 
 from orca import ROOT, wait_for
 
-VERSION = "1.75.2"
-WHEELS = {"x86_64": "022e7621d16d923732339277a03bd2282e267d7358bbaf0cf4e493933c57014a", "aarch64": "bf33061a59946c40d34c2c437c64e81123179e76cb02af94468b3d7d3cc37a7a"}
+VERSION = "1.76.1"
+WHEELS = {"x86_64": "639236ca1c8954d51c553ac93496857ca7c9679c99eb75b44c8ff31702f0ad2a", "aarch64": "8724f70c6c7918e1ba3cbf17545abad0e50ca873f09094ca9dbe53db023c01d5"}
 
 
 def rclone():
