@@ -123,7 +123,7 @@ def _build(recipe: Recipe, image: str) -> None:
 def engine_image(engine: str) -> str:
     """Returns the name of an image that orca recognizes as this engine. Tests share the image, so they must not remove it."""
     recipe = RECIPES[engine]
-    sources = pathlib.Path(__file__).read_text() + repr(_generated_files(recipe, pathlib.Path()))
+    sources = pathlib.Path(__file__).read_text() + pathlib.Path(__file__).with_name("package_image.py").read_text() + repr(_generated_files(recipe, pathlib.Path()))
     image = f"orca-test/{hashlib.sha256(sources.encode()).hexdigest()[:12]}/{recipe.name}"
 
     with open(pathlib.Path(tempfile.gettempdir(), f"orca-test-{engine}.lock"), "wb") as lock:

@@ -1,6 +1,7 @@
 """Images made of Debian's packages as this machine has installed them, with the libraries that they need and with busybox. That takes seconds."""
 import io
 import os
+import platform
 import re
 import subprocess
 import tarfile
@@ -20,7 +21,9 @@ def _is_elf(path: str) -> bool:
 
 
 def shared_libraries(files: list[str]) -> list[str]:
-    return re.findall(r"(/\S+\.so[.\d]*) \(", output_of("ldd", *filter(_is_elf, files)))
+    """Prefers Debian's libraries. An image has no ld.so.cache, so its loader would miss others, such as a newer GCC's libstdc++."""
+    listed = output_of("env", f"LD_LIBRARY_PATH=/lib/{platform.machine()}-linux-gnu", "ldd", *filter(_is_elf, files))
+    return re.findall(r"(/\S+\.so[.\d]*) \(", listed)
 
 
 def package_files(packages: tuple[str, ...], unused: re.Pattern[str] | None = None) -> list[str]:

@@ -2,19 +2,15 @@
 import io
 import os
 import pathlib
-import re
 import subprocess
 import tarfile
+
+from docker_images.package_image import shared_libraries
 
 FOLDER = pathlib.Path("/usr/lib/postgresql/15")
 START = ("[ -s $PGDATA/PG_VERSION ] || { initdb -U postgres -A trust -E UTF8 --no-sync && echo host all all all trust >>$PGDATA/pg_hba.conf; }; "
          "exec postgres -c listen_addresses=* -c fsync=off")
 USER = 999
-
-
-def _libraries(programs):
-    said = subprocess.run(["ldd", *programs], capture_output=True, text=True, check=True).stdout
-    return sorted(set(re.findall(r"(/\S+\.so[.\d]*)", said)))
 
 
 def _folder(tar, name, owner=0, mode=0o755):
@@ -29,7 +25,7 @@ def postgres_image(tag):
     with tarfile.open(fileobj=image, mode="w") as tar:
         for path in [*programs, *(str(FOLDER / f"lib/{name}.so") for name in ("plpgsql", "dict_snowball", "amcheck"))]:
             tar.add(os.path.realpath(path), path)
-        for library in _libraries(programs):
+        for library in sorted(set(shared_libraries(programs))):
             tar.add(os.path.realpath(library), library)
         tar.add("/usr/share/postgresql/15", "usr/share/postgresql/15")
         tar.add("/usr/share/zoneinfo/Etc/UTC", "usr/share/zoneinfo/Etc/UTC")
