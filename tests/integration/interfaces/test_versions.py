@@ -11,7 +11,7 @@ import pytest
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 FILES = [
     ".gitattributes", "Makefile", "common/packages/version.c", "common/packages/version.h",
-    "deploy/release/archived-commit", "deploy/release/changes", "deploy/release/version",
+    "deploy/local/compiler", "deploy/release/archived-commit", "deploy/release/changes", "deploy/release/version",
 ]
 NOON = 1798545600  # 2026-12-29 12:00:00 UTC
 ENV = {
