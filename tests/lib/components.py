@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PYTHON_VERSION = "0.25.1"
+PYTHON_VERSION = "0.26.0"
 JS_VERSION = "0.23.0"
 JCO_VERSION = "1.43.0"
 WIT_VERSION = "0.2.12"  # that jco ships

@@ -2,9 +2,9 @@
 import urllib.parse
 
 from componentize_py_types import Err, Ok
-from wit_world import exports
-from wit_world.imports import outgoing_handler, types
-from wit_world.imports.streams import StreamError_Closed
+from wit.exports.wasi.http_v0_2 import IncomingHandler, incoming_handler
+from wit.imports.wasi.http_v0_2 import outgoing_handler, types
+from wit.imports.wasi.io_v0_2.streams import StreamError_Closed
 
 
 def read(body):
@@ -47,7 +47,8 @@ def send(method, target, data, patience):
     return response.status(), [("x-seen", value) for value in response.headers().get("x-seen")], read(response.consume())
 
 
-class IncomingHandler(exports.IncomingHandler):
+@incoming_handler.guest
+class Relay(IncomingHandler):
     def handle(self, request, response_out):
         fields = {name: value.decode() for name, value in request.headers().entries()}
         status, headers, data = 200, [], b"Hello from python\n"
