@@ -20,6 +20,8 @@ SHELL := /bin/bash
 ifeq ($(origin CC),default)
 CC := $(shell deploy/local/compiler)
 endif
+COMPILER := $(shell $(CC) --version 2>/dev/null | head -n 1)
+CLANG := $(findstring clang,$(COMPILER))
 WERROR ?= 0
 SAN ?=
 SAN_OPT ?= -O1
@@ -27,17 +29,17 @@ SAN_OPT ?= -O1
 DEBUG ?= -g1
 COV ?=
 comma := ,
-B := build$(if $(SAN),/san-$(subst $(comma),-,$(SAN)))$(if $(COV),/cov)$(if $(filter-out file,$(origin CC)),$(if $(findstring clang,$(CC)),/clang))
+B := build$(if $(SAN),/san-$(subst $(comma),-,$(SAN)))$(if $(COV),/cov)$(if $(filter-out file,$(origin CC)),$(if $(CLANG),/clang))
 
 DAEMONS := orca-store orca-apiserver orca-scheduler orca-agent orca-proxy orca-keeper
 HELPER_FOLDERS := $(patsubst %/main.c,%,$(wildcard orca-*/helpers/*/main.c common/helper/main.c))
 HELPERS := $(addprefix orca-,$(notdir $(HELPER_FOLDERS))) # started by a daemon for one task
 PROGRAMS := $(DAEMONS) $(HELPERS) orca-storectl orcactl
 
+STD := -std=gnu23
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wcast-qual -Wformat=2 -Wimplicit-fallthrough -Wvla
 MACHINE := $(shell $(CC) -dumpmachine 2>/dev/null)# empty until `make up` has installed the compiler
 HARDEN := -fstack-protector-strong -fstack-clash-protection $(if $(filter x86_64%,$(MACHINE)),-fcf-protection,-mbranch-protection=standard) -fPIE
-CLANG := $(findstring clang,$(CC))
 # Since GCC 15, `= {0}` otherwise leaves padding and the rest of a union uninitialized. Clang zeroes both.
 HARDEN += $(if $(CLANG),,-fzero-init-padding-bits=all)
 ifeq ($(SAN)$(COV),)
@@ -47,7 +49,7 @@ SMALL := $(addsuffix /%,orca-agent orca-keeper orcactl orca-store/storectl $(add
 FAST := orca-agent/helpers/wasm/% $(addprefix orca-agent/history/log_,block.c cursor.c pattern.c)
 endif
 CPPFLAGS := -D_GNU_SOURCE -I. -I$(B)/gen
-CFLAGS := -std=gnu23 -O2 $(DEBUG) -ffunction-sections -fdata-sections $(WARN) $(HARDEN)
+CFLAGS := $(STD) -O2 $(DEBUG) -ffunction-sections -fdata-sections $(WARN) $(HARDEN)
 LDFLAGS := -pie -Wl,-z,relro,-z,now,-z,noexecstack$(if $(filter x86_64%,$(MACHINE)),$(comma)-z$(comma)pack-relative-relocs) -Wl,--gc-sections -Wl,--as-needed
 ifneq ($(filter 1,$(WERROR)),)
 CFLAGS += -Werror
@@ -79,25 +81,29 @@ GEN_H := $(PROTOS:%.proto=$(B)/gen/%.pb-c.h)
 GEN_O := $(PROTOS:%.proto=$(B)/gen/%.pb-c.o)
 
 # Asked once in a build folder, and again when the list changes: a missing header would be told in the middle, without its package.
+# The file names the compiler, so that another compiler rebuilds everything.
+ifneq ($(COMPILER),$(file <$(B)/packages-found))
+.PHONY: $(B)/packages-found
+endif
 $(B)/packages-found: deploy/local/check-build
 	@deploy/local/check-build $(CC) $(LLHTTP_CPPFLAGS)
-	@mkdir -p $(B) && touch $@
+	@mkdir -p $(B) && echo '$(COMPILER)' >$@
 
-$(B)/gen/%.pb-c.h $(B)/gen/%.pb-c.c &: %.proto | $(B)/packages-found
+$(B)/gen/%.pb-c.h $(B)/gen/%.pb-c.c &: %.proto $(B)/packages-found
 	@mkdir -p $(B)/gen
 	$(call say,GEN)
 	$(Q)protoc-c --c_out=$(B)/gen $<
 
 $(B)/gen/%.pb-c.o: $(B)/gen/%.pb-c.c $(GEN_H)
 	$(call say,CC)
-	$(Q)$(CC) $(CPPFLAGS) -std=gnu23 -Os $(DEBUG) -ffunction-sections -fdata-sections $(HARDEN) $(if $(SAN),-fsanitize=$(SAN)) -c -o $@ $<
+	$(Q)$(CC) $(CPPFLAGS) $(STD) -Os $(DEBUG) -ffunction-sections -fdata-sections $(HARDEN) $(if $(SAN),-fsanitize=$(SAN)) -c -o $@ $<
 
-$(B)/llhttp/%.o: $(LLHTTP)/%.c | $(B)/packages-found
+$(B)/llhttp/%.o: $(LLHTTP)/%.c $(B)/packages-found
 	@mkdir -p $(@D)
 	$(call say,CC)
-	$(Q)$(CC) -DLLHTTP_STRICT_MODE=1 $(LLHTTP_CPPFLAGS) -std=gnu23 -O2 -g $(HARDEN) -w -c -o $@ $<
+	$(Q)$(CC) -DLLHTTP_STRICT_MODE=1 $(LLHTTP_CPPFLAGS) $(STD) -O2 -g $(HARDEN) -w -c -o $@ $<
 
-$(B)/%.o: %.c | $(GEN_H) $(B)/packages-found
+$(B)/%.o: %.c $(B)/packages-found | $(GEN_H)
 	@mkdir -p $(@D)
 	$(call say,CC)
 	$(Q)$(CC) $(CPPFLAGS) $(LLHTTP_CPPFLAGS) $(CFLAGS) $(if $(filter $(SMALL),$(filter-out $(FAST),$<)),-Os) -MMD -MP -c -o $@ $<

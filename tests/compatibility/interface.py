@@ -21,7 +21,7 @@ OPENAPI_PRINTER = """#include <jansson.h>
 json_t *api_openapi(void);
 int main(void) { return json_dumpf(api_openapi(), stdout, 0) < 0; }
 """
-FAST_BUILD = "CFLAGS=-std=gnu17 -O0 -w -ffunction-sections -fdata-sections"
+FAST_BUILD = "CFLAGS=$(STD) -O0 -w -ffunction-sections -fdata-sections"  # before C23, the default standard applies
 
 
 def read_list(path: pathlib.Path) -> dict[str, str]:

@@ -9,7 +9,7 @@ import pytest
 from orca import ROOT
 
 LATEST = "2da409d9"  # CI tests the upgrade from this release
-COMPILER = "/usr/bin/gcc"  # Debian's, which the releases were built with
+C17_COMPILER = "/usr/bin/gcc"  # Debian's, which built the releases before C23
 BUILD_SECONDS = 3600  # in CI the build has a low priority, and makes little progress until the integration tests have ended
 
 
@@ -57,7 +57,8 @@ def unpack(commit, source):
 
 def make(source, *arguments):
     env = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}  # not the options of a make that runs the tests
-    built = subprocess.run(["make", f"-j{os.cpu_count()}", f"CC={COMPILER}", *arguments], cwd=source, env=env, capture_output=True, text=True, timeout=BUILD_SECONDS, check=False)
+    compiler = [] if (source / "deploy/local/compiler").exists() else [f"CC={C17_COMPILER}"]
+    built = subprocess.run(["make", f"-j{os.cpu_count()}", *compiler, *arguments], cwd=source, env=env, capture_output=True, text=True, timeout=BUILD_SECONDS, check=False)
     assert built.returncode == 0, f"`make {' '.join(arguments)}` failed in {source}:\n{built.stdout[-2000:]}{built.stderr[-2000:]}"
 
 

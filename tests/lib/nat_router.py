@@ -3,7 +3,7 @@ import os
 import subprocess
 from typing import Any
 
-PRIVATE = "172.16.77"  # outside Docker's address pools: the host masquerades packets from a range that one of its networks has
+PRIVATE = "172.16.77"  # outside Docker's address pools: the host masquerades packets from its Docker networks' subnets
 
 
 def docker(*args: str, check: bool = True) -> None:

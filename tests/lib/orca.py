@@ -306,7 +306,7 @@ class Cluster:
         if "PYTEST_CURRENT_TEST" not in os.environ or self.programs != BIN:
             return self.env
 
-        from api_responses.recording import Recording, library  # benchmarks do not install jsonschema
+        from api_responses.recording import Recording, library  # only pytest needs jsonschema
         self.recording = self.recording or Recording()
         return with_preload(self.recording.environment(self.env), library())
 

@@ -37,13 +37,14 @@ lint-compatibility: $(B)/bin/orcactl $(B)/openapi.json $(B)/tests/spec-reference
 TYPED_PYTHON := tests/lint/blocking.py orcactl/templates/postgres/image/orca_postgres tests/lib/docker_images/debian_image.py tests/lib/docker_images/built_images.py tests/lib/nixpacks.py tests/lint/changed.py tests/lint/links.py tests/lib/servers/hooks.py tests/lib/servers/knot.py tests/lib/node_pair.py tests/lib/nat_router.py tests/lib/docker_images/package_image.py tests/lib/components.py tests/lib/servers/origin.py tests/lib/compose tests/lib/container_probe.py
 TYPED_PYTHON += tests/lib/cleanup/cluster_ledger.py tests/integration/data/file_trees.py tests/integration/interfaces/test_versions.py docs/site/site_hooks.py examples/guestbook/app.py
 TYPED_PYTHON += $(wildcard deploy/release/*.py)
+MYPY := tests/python -m mypy --strict --python-version 3.11 # Debian 12's
 lint-python:
 	@tests/python -m flake8 deploy/release tests orcactl/templates docs examples
-	@tests/python -m mypy --strict --cache-dir $(B)/mypy --no-error-summary $(TYPED_PYTHON)
+	@$(MYPY) --cache-dir $(B)/mypy --no-error-summary $(TYPED_PYTHON)
 	@# These build on modules without annotations.
-	@MYPYPATH=tests/lib:tests/tiers:tests/compatibility:tests/bench:tests/integration/web tests/python -m mypy --strict --follow-imports=silent --allow-untyped-calls --explicit-package-bases --cache-dir $(B)/mypy-on-untyped --no-error-summary tests/lib/metrics_files.py tests/lib/virtual_machine.py tests/cluster/overload/stalls.py tests/cluster/applications/test_connection_resets.py tests/lib/docker_images/engine_images.py tests/lib/docker_images/runtime_images.py tests/lib/docker_images/application_images.py tests/bench/data/bench_backup.py tests/bench/bench_log_history.py \
+	@MYPYPATH=tests/lib:tests/tiers:tests/compatibility:tests/bench:tests/integration/web $(MYPY) --follow-imports=silent --allow-untyped-calls --explicit-package-bases --cache-dir $(B)/mypy-on-untyped --no-error-summary tests/lib/metrics_files.py tests/lib/virtual_machine.py tests/cluster/overload/stalls.py tests/cluster/applications/test_connection_resets.py tests/lib/docker_images/engine_images.py tests/lib/docker_images/runtime_images.py tests/lib/docker_images/application_images.py tests/bench/data/bench_backup.py tests/bench/bench_log_history.py \
 	  tests/lib/accounts tests/tiers tests/compatibility tests/lib/api_responses tests/lib/databases tests/bench/bench_database.py tests/lib/docker_images/crafted_images.py tests/lib/pypi_tools.py tests/lib/servers/role_service.py tests/lib/servers/mock_api.py tests/bench/bench_rollout.py tests/bench/bench_repository.py tests/bench/data/bench_sync.py tests/bench/data/bench_checkpoint.py tests/bench/data/bench_rehearsal.py tests/lib/web_page.py tests/integration/edits/writers.py tests/integration/web/web_demo.py
-	@MYPYPATH=tests/lib:tests tests/python -m mypy --strict --follow-imports=silent --allow-untyped-calls --explicit-package-bases --cache-dir $(B)/mypy-year --no-error-summary tests/year tests/integration/interfaces/test_year_checks.py
+	@MYPYPATH=tests/lib:tests $(MYPY) --follow-imports=silent --allow-untyped-calls --explicit-package-bases --cache-dir $(B)/mypy-year --no-error-summary tests/year tests/integration/interfaces/test_year_checks.py
 lint-format:
 	@{ git diff --name-only --diff-filter=d $(LINTED_COMMIT) -- '*.[ch]' 2>/dev/null || git ls-files '*.[ch]'; } | xargs -r clang-format --dry-run --Werror
 lint-shell:
@@ -51,7 +52,7 @@ lint-shell:
 lint-docs: $(B)/tests/spec-reference $(B)/bin/orcactl
 	@$(B)/bin/orcactl --markdown | diff -u docs/reference/commands.md - || { echo 'docs/reference/commands.md is out of date: run make docs' >&2; false; }
 	@$< | diff -u docs/reference/configuration.md - || { echo 'docs/reference/configuration.md is not what the table of keys says: make docs' >&2; false; }
-TIDY = xargs -r -n 8 -P $$(nproc) sh -c 'exec tests/lint/tidy $(1) "$$@" -- $(CPPFLAGS) $(LLHTTP_CPPFLAGS) -std=gnu23 -include tests/lint/analyzer.h' tidy
+TIDY = xargs -r -n 8 -P $$(nproc) sh -c 'exec tests/lint/tidy $(1) "$$@" -- $(CPPFLAGS) $(LLHTTP_CPPFLAGS) $(STD) -include tests/lint/analyzer.h' tidy
 TIDY_FILES = $(shell git ls-files '*.c')
 lint-tidy: $(GEN_H)
 	@$(if $(TIDY_FILES),,echo 'lint-tidy: Git lists no C files: run it in a clone' >&2; false)

@@ -26,9 +26,9 @@ def library() -> pathlib.Path:
 
     LIBRARY.parent.mkdir(parents=True, exist_ok=True)
     new = LIBRARY.with_suffix(f".{os.getpid()}")
-    compiler = subprocess.check_output([ROOT / "deploy/local/compiler"], text=True, timeout=30).strip()
+    compiler = subprocess.check_output([ROOT / "deploy/local/compiler"], text=True, timeout=30).split()
     # libmicrohttpd is not linked, because the other daemons must not load it. Its functions are bound on first use.
-    subprocess.run([compiler, "-std=gnu23", "-D_GNU_SOURCE", "-O2", "-Wall", "-shared", "-fPIC", "-Wl,-z,lazy", "-o", new, SOURCE], check=True, timeout=120)
+    subprocess.run([*compiler, "-std=gnu23", "-D_GNU_SOURCE", "-O2", "-Wall", "-shared", "-fPIC", "-Wl,-z,lazy", "-o", new, SOURCE], check=True, timeout=120)
     return new.replace(LIBRARY)
 
 

@@ -556,7 +556,7 @@ static int compile(const char *permission) {
   if (pid == 0) {
     if (!freopen("/dev/null", "w", stderr))
       _exit(126);
-    execlp("sh", "sh", "-c", "exec ${CC:-$(deploy/local/compiler)} -D_GNU_SOURCE -std=gnu23 -I. -fsyntax-only \"$@\"", "sh", include, path, nullptr);
+    execlp("sh", "sh", "-c", "exec $(deploy/local/compiler) -D_GNU_SOURCE -std=gnu23 -I. -fsyntax-only \"$@\"", "sh", include, path, nullptr);
     _exit(127);
   }
   int status = 0;

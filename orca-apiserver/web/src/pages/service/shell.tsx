@@ -15,7 +15,7 @@ function Session({ target }: { readonly target: Target }): VNode {
   const [waiting, setWaiting] = useState("");
   const [notes, setNotes] = useState<readonly string[]>([]);
   const [end, setEnd] = useState<{ readonly text: string; readonly isFault: boolean }>();
-  /* A layout effect closes the terminal before its element is removed, which would resize it. */
+  /* Removing the element resizes the terminal, so a layout effect closes the terminal first. */
   useLayoutEffect(() => {
     const leaving = new AbortController();
     const listener = { onOpen: () => { setOpen(true); }, onWaiting: setWaiting, onNotes: setNotes, onEnd: (text: string, isFault: boolean) => { setEnd({ text, isFault }); } };
