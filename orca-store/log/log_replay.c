@@ -1,4 +1,5 @@
 /* Reads a log's folder, both for opening and for verifying, and classifies records as valid, torn or damaged. */
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -211,6 +212,7 @@ static int read_segment(struct pass *p, size_t i, bool *broken, struct err *err)
   if (read_whole(r, number, &p->this, err) < 0)
     return -1;
   const uint8_t *data = p->this.data;
+  assert(data);
   size_t size = p->this.size, written = p->this.written;
   *place = (struct dlog_place){.number = number, .size = size};
   r->bytes += size;
