@@ -3,7 +3,7 @@
 .PHONY: fmt lint lint-quick lint-tidy lint-changed lint-shell lint-house lint-units lint-docs lint-links lint-format lint-python lint-web lint-comments lint-names lint-acl lint-cores lint-blocking lint-compatibility
 
 # This commit has passed clang-format and clang-tidy, so the quick checks take only what is new since.
-LINTED_COMMIT := 008f1566
+LINTED_COMMIT := cc332961
 
 fmt:
 	clang-format -i $$(git ls-files '*.[ch]')
