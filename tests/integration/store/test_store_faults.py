@@ -206,10 +206,9 @@ def test_a_full_disk_refuses_writes_and_comes_back(store, tmp_path, kind):
     try:
         start(store)
         store.ctl("put", "/before", "the disk was full")
-        with open(ballast, "wb") as f, pytest.raises(OSError):
+        with open(ballast, "wb", buffering=0) as f, pytest.raises(OSError):
             while True:
                 f.write(b"\0" * 65536)
-                f.flush()
         value = "v" * 60000
         refused = None
         for i in range(400):
