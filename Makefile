@@ -9,7 +9,7 @@
 #   orcactl/**/*.c              build/orcactl.a and build/bin/orcactl
 # Tests, lints and packages have their rules in the files that are included at the end.
 #
-# Options: CC=clang-22, SAN=address,undefined (or thread) in a build folder of its own, COV=1 (counts lines; see make coverage), WERROR=1, V=1 (show commands),
+# Options: CC=clang-19, SAN=address,undefined (or thread) in a build folder of its own, COV=1 (counts lines; see make coverage), WERROR=1, V=1 (show commands),
 # B=FOLDER (build elsewhere than in build/), VERSION=1.2.3 (instead of the version of the commit).
 
 SHELL := /bin/bash
@@ -40,7 +40,7 @@ STD := -std=gnu23
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wcast-qual -Wformat=2 -Wimplicit-fallthrough -Wvla
 MACHINE := $(shell $(CC) -dumpmachine 2>/dev/null)# empty until `make up` has installed the compiler
 HARDEN := -fstack-protector-strong -fstack-clash-protection $(if $(filter x86_64%,$(MACHINE)),-fcf-protection,-mbranch-protection=standard) -fPIE
-# Since GCC 15, `= {0}` otherwise leaves padding and the rest of a union uninitialized. Clang zeroes both.
+# Since GCC 15, `= {0}` otherwise leaves padding and the rest of a union uninitialized. Clang zeroes both since version 20.
 HARDEN += $(if $(CLANG),,-fzero-init-padding-bits=all)
 ifeq ($(SAN)$(COV),)
 HARDEN += -D_FORTIFY_SOURCE=2 -fno-asynchronous-unwind-tables # nothing unwinds in C; debuggers have .debug_frame

@@ -97,15 +97,15 @@ FUZZ_CFLAGS := $(STD) -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,a
 $(B)/fuzz/obj/%.o: %.c | $(GEN_H)
 	@mkdir -p $(@D)
 	$(call say,CC)
-	$(Q)clang-22 $(FUZZ_CFLAGS) -MMD -MP -c -o $@ $<
+	$(Q)clang-19 $(FUZZ_CFLAGS) -MMD -MP -c -o $@ $<
 $(B)/fuzz/obj/gen/%.o: $(B)/gen/%.c
 	@mkdir -p $(@D)
 	$(call say,CC)
-	$(Q)clang-22 $(FUZZ_CFLAGS) -c -o $@ $<
+	$(Q)clang-19 $(FUZZ_CFLAGS) -c -o $@ $<
 $(B)/fuzz/obj/llhttp/%.o: $(LLHTTP)/%.c
 	@mkdir -p $(@D)
 	$(call say,CC)
-	$(Q)clang-22 $(FUZZ_CFLAGS) -DLLHTTP_STRICT_MODE=1 -w -c -o $@ $<
+	$(Q)clang-19 $(FUZZ_CFLAGS) -DLLHTTP_STRICT_MODE=1 -w -c -o $@ $<
 $(B)/fuzz/libcommon.a: $(COMMON_C:%.c=$(B)/fuzz/obj/%.o) $(PROTOS:%.proto=$(B)/fuzz/obj/gen/%.pb-c.o) $(addprefix $(B)/fuzz/obj/llhttp/,llhttp.o api.o http.o)
 	@rm -f $@
 	$(call say,AR)
@@ -122,7 +122,7 @@ $(foreach f,$(notdir $(REPLAYS)),$(eval $(call REPLAY_RULE,$(f))))
 define FUZZ_RULE
 $(B)/fuzz/$(1): $(B)/fuzz/obj/$(call fuzz_object,$(1)) $(patsubst %,$(B)/fuzz/%.a,$(call fuzz_daemon,$(1))) $(B)/fuzz/libcommon.a
 	$$(call say,LD)
-	$$(Q)clang-22 -fsanitize=fuzzer,address,undefined -Wl,--as-needed -o $$@ $$^ $$(LIBS)
+	$$(Q)clang-19 -fsanitize=fuzzer,address,undefined -Wl,--as-needed -o $$@ $$^ $$(LIBS)
 endef
 $(foreach f,$(notdir $(FUZZERS)),$(eval $(call FUZZ_RULE,$(f))))
 
