@@ -24,7 +24,7 @@ struct sweep {
 };
 
 static const struct nlattr *inner(const struct nlattr *outer, unsigned type) {
-  const struct nlattr *attribute;
+  struct nlattr *attribute;
   if (!outer)
     return NULL;
   mnl_attr_for_each_nested(attribute, outer) if (mnl_attr_get_type(attribute) == type) return attribute;
@@ -71,7 +71,8 @@ static int delete_flow(const struct sweep *s, const struct nlattr *original) {
 
 static int on_flow(const struct nlmsghdr *message, void *arg) {
   const struct sweep *s = arg;
-  const struct nlattr *attribute, *original = NULL, *reply = NULL, *protocol_info = NULL;
+  struct nlattr *attribute;
+  const struct nlattr *original = NULL, *reply = NULL, *protocol_info = NULL;
   mnl_attr_for_each(attribute, message, sizeof(struct nfgenmsg)) {
     if (mnl_attr_get_type(attribute) == CTA_TUPLE_ORIG)
       original = attribute;

@@ -301,7 +301,7 @@ static int start_tls(struct grpc *g, const char *host) {
     return -1;
   bool address = strspn(host, "0123456789.") == strlen(host) || strchr(host, ':');
   if (address ? X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(g->ssl), host) != 1
-              : SSL_set1_host(g->ssl, host) != 1 || SSL_set_tlsext_host_name(g->ssl, host) != 1)
+              : SSL_set1_host(g->ssl, host) != 1 || SSL_set_tlsext_host_name(g->ssl, (char *)(uintptr_t)host) != 1)
     return -1;
   SSL_set_connect_state(g->ssl);
   return 0;

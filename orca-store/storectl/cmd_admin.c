@@ -189,7 +189,8 @@ static void on_chunk(void *arg, const Store__Item *item) {
 }
 
 static void keep_trailer(struct saving *s) {
-  struct sctl_trailer trailer = {.magic = SCTL_TRAILER_MAGIC};
+  struct sctl_trailer trailer = {};
+  memcpy(trailer.magic, SCTL_TRAILER_MAGIC, sizeof trailer.magic);
   uint8_t cluster[32];
   crypto_sha256(s->ctl->config.cluster_id, strlen(s->ctl->config.cluster_id), cluster);
   memcpy(trailer.cluster, cluster, sizeof trailer.cluster);

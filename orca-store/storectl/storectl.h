@@ -31,7 +31,7 @@ struct sctl {
 /* What `snapshot save` puts behind the store's bytes: by it `snapshot restore` knows that they are whole, and of its own cluster. */
 #define SCTL_TRAILER_MAGIC "orcasnap"
 struct sctl_trailer {
-  [[gnu::nonstring]] char magic[8];
+  char magic[8];
   uint8_t cluster[16]; /* of the SHA-256 of the cluster's id */
   uint8_t sha256[32];  /* of what is before */
 };

@@ -48,7 +48,7 @@ enum preflight_answer preflight_ask_tls(const uint8_t address[16], uint16_t port
     return PREFLIGHT_CLOSED;
   SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
   SSL *ssl = ctx ? SSL_new(ctx) : NULL;
-  bool done = ssl && SSL_set_fd(ssl, fd) == 1 && SSL_set_tlsext_host_name(ssl, name) == 1 &&
+  bool done = ssl && SSL_set_fd(ssl, fd) == 1 && SSL_set_tlsext_host_name(ssl, (char *)(uintptr_t)name) == 1 &&
               SSL_set_alpn_protos(ssl, protocol, sizeof protocol - 1) == 0 && SSL_connect(ssl) == 1;
   X509 *cert = done ? SSL_get1_peer_certificate(ssl) : NULL;
   bool same = has_hash(cert, key_authorization);

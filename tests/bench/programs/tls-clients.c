@@ -46,7 +46,7 @@ static SSL *open_tls(void) {
   if (fd < 0 || setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one) < 0 || connect(fd, (const struct sockaddr *)&to, sizeof to) < 0)
     die("connect");
   SSL *ssl = SSL_new(ctx);
-  if (!ssl || !SSL_set_tlsext_host_name(ssl, name) || !SSL_set_fd(ssl, fd) || SSL_connect(ssl) != 1)
+  if (!ssl || !SSL_set_tlsext_host_name(ssl, (char *)(uintptr_t)name) || !SSL_set_fd(ssl, fd) || SSL_connect(ssl) != 1)
     die("handshake");
   return ssl;
 }

@@ -20,7 +20,7 @@
 #define FAULTY (6000 * MS)
 #define HEALED (12000 * MS)
 
-[[gnu::nonstring]] static const uint8_t cluster[DLOG_CLUSTER_ID] = "simulatedcluster";
+static const uint8_t cluster[DLOG_CLUSTER_ID + 1] = "simulatedcluster";
 
 enum what { DELIVER, SYNC, TICK, CLIENT, NEMESIS, RESTART, SNAPSHOT_SENT, FALL, HEAL };
 
@@ -402,7 +402,7 @@ static int read_snapshot(struct sim *s, struct node *n, struct snapshot_meta *me
 static int write_snapshot(struct node *n, struct snapshot_meta *meta, uint64_t chain, const uint8_t *sha, struct err *err) {
   char path[SNAPSHOT_PATH_MAX];
   struct disk *d = simdisk_disk(n->disk);
-  memcpy(meta->cluster_id, cluster, sizeof cluster);
+  memcpy(meta->cluster_id, cluster, sizeof meta->cluster_id);
   if (snapshot_begin(d, "snap", path, err) < 0)
     return -1;
   int fd = d->open(d, path, DISK_CREATE_NEW);
@@ -601,7 +601,7 @@ static void start(struct sim *s, struct node *n) {
   struct snapshot_meta meta = {0};
   struct err err = {0};
   uint64_t chain = 0;
-  memcpy(lo.cluster_id, cluster, sizeof cluster);
+  memcpy(lo.cluster_id, cluster, sizeof lo.cluster_id);
   int has = read_snapshot(s, n, &meta, &chain);
   if (has < 0) {
     later(s, 50 * MS, (struct happening){.what = RESTART, .node = (int)(n - s->nodes)});

@@ -23,7 +23,7 @@ static X509 *ask(struct tls_server *server, const char *name, const char *protoc
   SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
   SSL *client = SSL_new(ctx);
   SSL_set_fd(client, fd[1]);
-  SSL_set_tlsext_host_name(client, name);
+  SSL_set_tlsext_host_name(client, (char *)(uintptr_t)name);
   SSL_set_alpn_protos(client, (const unsigned char *)protocols, (unsigned)strlen(protocols));
   int rc = 0;
   *why = "";

@@ -18,7 +18,7 @@ static size_t write_hello(char *name, uint8_t out[ROOM]) {
   SSL *ssl = SSL_new(context);
   SSL_set_bio(ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
   if (name)
-    assert_int_equal(SSL_set_tlsext_host_name(ssl, name), 1);
+    assert_int_equal(SSL_set_tlsext_host_name(ssl, (char *)(uintptr_t)name), 1);
   assert_int_equal(SSL_connect(ssl), -1);
   int len = BIO_read(SSL_get_wbio(ssl), out, ROOM);
   assert_true(len > 5);

@@ -113,7 +113,11 @@ static void test_lines(void **state) {
   udp_client_write(&text, &out);
   text.data[--text.len] = 0; /* the line's end */
   assert_true(udp_client_read(buf_str(&text), &in));
-  assert_memory_equal(&in, &out, sizeof in);
+  assert_int_equal(in.port, out.port);
+  assert_int_equal(in.source, out.source);
+  assert_int_equal(in.instance, out.instance);
+  assert_memory_equal(&in.from, &out.from, sizeof in.from);
+  assert_memory_equal(&in.to, &out.to, sizeof in.to);
   buf_free(&text);
   static const char *const bad[] = {
       "", "1", "1 2 3 ::1 4 0", "1 0 3 ::1 4 0 ::1", "1 2 3 1.2.3.4 4 0 ::1", "1 2 3 ::1 4 0 ::1 more", "99999999 2 3 ::1 4 0 ::1"};

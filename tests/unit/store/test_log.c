@@ -22,12 +22,12 @@
 #define FIRST DIR "/0000000000000001.log"
 #define HINT DIR "/synced"
 
-[[gnu::nonstring]] static const uint8_t cluster[DLOG_CLUSTER_ID] = "a-cluster-of-two";
+static const uint8_t cluster[DLOG_CLUSTER_ID + 1] = "a-cluster-of-two";
 
 static struct dlog *open_log(struct simdisk *s, struct dlog_found *found, struct err *err) {
   struct dlog_options o = {.dir = DIR, .disk = simdisk_disk(s), .segment_size = 65536};
   struct dlog *log = NULL;
-  memcpy(o.cluster_id, cluster, sizeof cluster);
+  memcpy(o.cluster_id, cluster, sizeof o.cluster_id);
   return dlog_open(&log, &o, found, err) < 0 ? NULL : log;
 }
 

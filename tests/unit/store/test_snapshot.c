@@ -13,14 +13,14 @@
 
 #define DIR "snap"
 
-[[gnu::nonstring]] static const uint8_t cluster[SNAPSHOT_CLUSTER_ID] = "a-cluster-of-two";
+static const uint8_t cluster[SNAPSHOT_CLUSTER_ID + 1] = "a-cluster-of-two";
 
 static int make(struct simdisk *s, uint64_t index, uint64_t term, size_t len, struct err *err) {
   struct disk *d = simdisk_disk(s);
   struct snapshot_meta meta = {.raft = {.index = index, .term = term}, .revision = index * 2, .data_format = 3};
   char path[SNAPSHOT_PATH_MAX];
   uint8_t data[3000];
-  memcpy(meta.cluster_id, cluster, sizeof cluster);
+  memcpy(meta.cluster_id, cluster, sizeof meta.cluster_id);
   meta.raft.members.n = 1;
   meta.raft.members.m[0] = (struct raft_member){.id = 7, .voter = true, .address = "tcp://10.0.0.1:6883"};
   memset(data, (int)index, sizeof data);
