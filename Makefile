@@ -29,6 +29,7 @@ SAN_OPT ?= -O1
 DEBUG ?= -g1
 COV ?=
 comma := ,
+# Only an explicit CC=clang-19 builds in build/clang. The default compiler always builds in build/, where the scripts look.
 B := build$(if $(SAN),/san-$(subst $(comma),-,$(SAN)))$(if $(COV),/cov)$(if $(filter-out file,$(origin CC)),$(if $(CLANG),/clang))
 
 DAEMONS := orca-store orca-apiserver orca-scheduler orca-agent orca-proxy orca-keeper
@@ -40,7 +41,7 @@ STD := -std=gnu23
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wcast-qual -Wformat=2 -Wimplicit-fallthrough -Wvla
 MACHINE := $(shell $(CC) -dumpmachine 2>/dev/null)# empty until `make up` has installed the compiler
 HARDEN := -fstack-protector-strong -fstack-clash-protection $(if $(filter x86_64%,$(MACHINE)),-fcf-protection,-mbranch-protection=standard) -fPIE
-# Since GCC 15, `= {0}` otherwise leaves padding and the rest of a union uninitialized. Clang zeroes both since version 20.
+# Initializers such as `= {0}` must zero padding and a union's unused bytes. GCC 15 and later need this flag; Clang 20 and later do it by default.
 HARDEN += $(if $(CLANG),,-fzero-init-padding-bits=all)
 ifeq ($(SAN)$(COV),)
 HARDEN += -D_FORTIFY_SOURCE=2 -fno-asynchronous-unwind-tables # nothing unwinds in C; debuggers have .debug_frame
@@ -81,7 +82,7 @@ GEN_H := $(PROTOS:%.proto=$(B)/gen/%.pb-c.h)
 GEN_O := $(PROTOS:%.proto=$(B)/gen/%.pb-c.o)
 
 # Asked once in a build folder, and again when the list changes: a missing header would be told in the middle, without its package.
-# The file names the compiler, so that another compiler rebuilds everything.
+# packages-found stores the compiler's version, so a change of compiler rebuilds all objects.
 ifneq ($(COMPILER),$(file <$(B)/packages-found))
 .PHONY: $(B)/packages-found
 endif

@@ -65,7 +65,7 @@ deb:
 	@deploy/debian/build $(DEBDIR)/stage $(DEBDIR) $(VERSION) $(DEB_REVISION) $(CROSS) $(if $(CROSS),$(B)/bin)
 	@rm -rf $(DEBDIR)/stage
 
-# Debian 12's cross GCC does not support C23. Unlike version 19, Clang 22 always zeroes the rest of an initialized union.
+# Cross builds use Clang 22: Debian 12's cross GCC lacks C23, and Clang 19 may leave a union's unused bytes uninitialized.
 CROSS_CC = CC='clang-22 --target=$(TRIPLET) --sysroot=$(abspath $(BUILT))/sysroot' STRIP=$(TRIPLET)-strip
 cross:
 	@deploy/release/sysroot $(CROSS) $(BUILT)/sysroot

@@ -51,7 +51,7 @@ static void read_lines(struct verdicts *v) {
     ARRAY_PUSH(v->list, v->count, size) = r;
   }
   while (v->count < AGENT_MAX_INSTANCES &&
-         /* NOLINTNEXTLINE(clang-analyzer-unix.Stream): after an error or the end of the file, this read fails too */
+         /* NOLINTNEXTLINE(clang-analyzer-unix.Stream): if the first loop hit EOF or an error, fscanf() fails and this loop ends */
          fscanf(f, "+%64[0-9a-f] %" SCNd64 " %" SCNd64 " %64s %255[^\n] ", r.container, &r.started_ms, &r.last_absence_ms, r.key, r.reason) == 5)
     ARRAY_PUSH(v->list, v->count, size) = r;
   if (fstat(fileno(f), &st) == 0)

@@ -243,7 +243,7 @@ static int relay(char **words, struct err *err) {
   while (*words)
     put_text(to, *words++);
   put_text(to, "");
-  /* NOLINTNEXTLINE(clang-analyzer-unix.Stream): the descriptor is in use until the process exits */
+  /* NOLINTNEXTLINE(clang-analyzer-unix.Stream): fclose() would close TO_RECEIVER, which pump() still needs */
   pid_t upstream = fflush(to) == 0 ? fork() : -1;
   if (upstream < 0)
     return err_errno(err, errno, "the connection to the receiver");

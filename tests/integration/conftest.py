@@ -7,7 +7,7 @@ import pytest
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = map(str, [HERE.parent / "lib", HERE.parent / "tiers", *HERE.glob("[a-z]*/")])  # tests take fixtures from those of other folders
-# gRPC's fork handlers restart its threads in every forked child. They abort the child when subprocess closes their descriptors.
+# Disable gRPC's fork handlers: they start threads in each forked child, which abort it when subprocess closes inherited descriptors.
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 
 from cleanup import cluster_ledger  # noqa: E402

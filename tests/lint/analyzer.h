@@ -1,4 +1,4 @@
-/* Included before every file that clang-tidy checks, to describe what its analyzer cannot see. */
+/* clang-tidy includes this header in every file. It gives the static analyzer models of library functions. */
 #ifndef ORCA_TESTS_LINT_ANALYZER_H
 #define ORCA_TESTS_LINT_ANALYZER_H
 

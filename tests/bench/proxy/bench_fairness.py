@@ -82,7 +82,7 @@ def attack(port, ca, name):
 
 @contextlib.contextmanager
 def hostile(bench, port, name):
-    # A new interpreter would still be starting when the measurement begins.
+    # Fork, because a spawned interpreter starts too slowly to send load before the measurement begins.
     process = multiprocessing.get_context("fork").Process(target=attack, args=(port, bench.ca.path, name), daemon=True)
     process.start()
     os.sched_setaffinity(process.pid, {int(bench.load_core)})
