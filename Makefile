@@ -166,7 +166,7 @@ OBJECTS += $(COMMON_C:%.c=$(B)/%.o) $(STORECTL_O)
 
 # ---------------------------------------------------------------- entry points
 
-.PHONY: help up down check test test-risk test-long test-long-status test-release bench clean deps-build docker-rights
+.PHONY: help up down check test test-risk test-long test-long-status test-long-save test-release bench clean deps-build docker-rights
 help:
 	@printf '%s\n' \
 	  'make               build all programs into build/bin' \
@@ -179,6 +179,7 @@ help:
 	  'make test-risk     run the other system tests of CI: data, access, an upgrade and sanitized daemons' \
 	  'make test-long     run the shards of the slow tests that have not passed at this commit (options: SHARD=cluster-*, AGAIN=1)' \
 	  'make test-long-status  list the shards and their results' \
+	  'make test-long-save  copy the results to a tracked file, so that another machine can continue' \
 	  'make test-year     simulate a year of daily work and accidents on three servers (SEED=1)' \
 	  'make test-release  run what a stable release requires: both CI tiers, the long tests and three simulated years' \
 	  'make test-cluster  test package installation, restarts and upgrades under load, in systemd containers' \
@@ -252,6 +253,9 @@ test-long test-release:
 
 test-long-status:
 	@tests/python -B tests/tiers/long.py --status
+
+test-long-save:
+	@tests/python -B tests/tiers/long.py --save
 
 bench:
 	@deploy/local/deps bench

@@ -2,8 +2,6 @@
 
 Results are kept in build/test-long, with each shard's output. A tree with uncommitted changes runs every selected shard and records nothing."""
 import argparse
-import dataclasses
-import json
 import os
 import pathlib
 import signal
@@ -11,31 +9,12 @@ import subprocess
 import sys
 import time
 
+import results
+from results import LOCAL, ROOT, Result, Tree, applies, current_tree, has_passed
 from shards import Shard, load, matches
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-RESULTS = ROOT / "build/test-long"
 TIMEOUT_BUDGETS = 3  # a shard's first run may also build images and earlier releases
 CLEANUP_SECONDS = 180
-
-
-@dataclasses.dataclass(frozen=True)
-class Result:
-    """Of a shard's latest run."""
-    version: str
-    passed: bool
-    seconds: int
-    last_passed: str | None  # the version
-
-
-def has_passed(result: Result | None, version: str | None) -> bool:
-    return result is not None and result.passed and result.version == version
-
-
-def after_run(previous: Result | None, version: str, passed: bool, seconds: int) -> Result:
-    if passed:
-        return Result(version, True, seconds, version)
-    return Result(version, False, seconds, previous.last_passed if previous else None)
 
 
 def describe_run(shard: Shard, passed: bool, seconds: int) -> str:
@@ -45,33 +24,14 @@ def describe_run(shard: Shard, passed: bool, seconds: int) -> str:
     return text
 
 
-def describe(shard: Shard, result: Result | None, version: str | None) -> str:
+def describe(shard: Shard, result: Result | None, tree: Tree | None) -> str:
     if result is None:
         return "not run"
 
-    text = describe_run(shard, result.passed, result.seconds) if result.version == version else "not run"
-    if has_passed(result, version) or not result.last_passed:
+    text = describe_run(shard, result.passed, result.seconds) if applies(result, tree) else "not run"
+    if has_passed(result, tree) or not result.last_passed:
         return text
     return f"{text}; last passed at {result.last_passed}"
-
-
-def tree_version() -> str | None:
-    """None if no version identifies the tree's files."""
-    program = ROOT / "deploy/release/version"
-    if subprocess.run([program, "--check-tree"], capture_output=True, timeout=60, check=False).returncode:
-        return None
-    return subprocess.run([program], capture_output=True, text=True, timeout=60, check=True).stdout.strip()
-
-
-def read_result(shard: Shard) -> Result | None:
-    path = RESULTS / f"{shard.name}.json"
-    return Result(**json.loads(path.read_text())) if path.exists() else None
-
-
-def write_result(shard: Shard, result: Result) -> None:
-    draft = RESULTS / f"{shard.name}.new"
-    draft.write_text(json.dumps(dataclasses.asdict(result)) + "\n")
-    draft.replace(RESULTS / f"{shard.name}.json")
 
 
 def stop(process: subprocess.Popen[bytes]) -> None:
@@ -87,7 +47,7 @@ def stop(process: subprocess.Popen[bytes]) -> None:
 def execute(shard: Shard, log: pathlib.Path) -> bool:
     # The caller's options could narrow a shard, or point it at other programs.
     inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ORCA_", "PYTEST_", "MAKEFLAGS"))}
-    env = inherited | shard.env | {"ORCA_TEST_LOGS": str(RESULTS / shard.name), "ORCA_TEST_REQUIRE_HISTORY": "1"}
+    env = inherited | shard.env | {"ORCA_TEST_LOGS": str(LOCAL / shard.name), "ORCA_TEST_REQUIRE_HISTORY": "1"}
     with log.open("w") as output:
         process = subprocess.Popen([ROOT / "tests/run", *shard.arguments], env=env, stdin=subprocess.DEVNULL, stdout=output,
                                    stderr=subprocess.STDOUT, start_new_session=True)
@@ -102,8 +62,8 @@ def execute(shard: Shard, log: pathlib.Path) -> bool:
             stop(process)
 
 
-def run(shard: Shard, version: str | None) -> bool:
-    log = RESULTS / f"{shard.name}.log"
+def run(shard: Shard, tree: Tree | None) -> bool:
+    log = LOCAL / f"{shard.name}.log"
     print(f"{shard.name}: running, with output in {log.relative_to(ROOT)}", flush=True)
     began = time.monotonic()
     passed = execute(shard, log)
@@ -112,48 +72,61 @@ def run(shard: Shard, version: str | None) -> bool:
     summary = log.read_text(errors="replace").splitlines()[-(1 if passed else 12):]
     print(f"{shard.name}: {describe_run(shard, passed, seconds)}", *summary, sep="\n    ", flush=True)
 
-    if version and tree_version() == version:
-        write_result(shard, after_run(read_result(shard), version, passed, seconds))
+    if tree and current_tree() == tree:
+        results.write(shard.name, results.after_run(results.read(shard.name, tree), tree, passed, seconds))
     else:
         print(f"{shard.name}: not recorded, because the tree has uncommitted changes or changed during the run")
     return passed
 
 
-def report(shards: list[Shard], version: str | None) -> bool:
-    """True if all shards have passed at this version."""
-    results = [read_result(shard) for shard in shards]
+def report(shards: list[Shard], tree: Tree | None) -> bool:
+    """True if all shards have passed with the tree's files."""
+    latest = [results.read(shard.name, tree) for shard in shards]
     width = max(len(shard.name) for shard in shards)
-    for shard, result in zip(shards, results):
-        print(f"{shard.name:{width}}  {describe(shard, result, version)}")
+    for shard, result in zip(shards, latest):
+        print(f"{shard.name:{width}}  {describe(shard, result, tree)}")
 
-    passed = sum(has_passed(result, version) for result in results)
-    print(f"{passed} of {len(shards)} shards have passed at {version or 'this tree, which has uncommitted changes'}")
+    passed = sum(has_passed(result, tree) for result in latest)
+    print(f"{passed} of {len(shards)} shards have passed at {tree.version if tree else 'this tree, which has uncommitted changes'}")
     return passed == len(shards)
+
+
+def save(tree: Tree | None) -> int:
+    if tree is None:
+        print("cannot save results, because the tree has uncommitted changes: commit or revert them, then retry", file=sys.stderr)
+        return 1
+
+    count = results.save((shard.name for shard in load()), tree)
+    print(f"saved the results of {count} shards: commit {results.SAVED.relative_to(ROOT)}")
+    return 0
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--status", action="store_true", help="only report; exit with 0 if all shards have passed at this commit")
+    parser.add_argument("--save", action="store_true", help="only copy the results to a tracked file, for other machines")
     parser.add_argument("--release", action="store_true", help="include the shards that only a release requires")
     parser.add_argument("--again", action="store_true", help="also run the shards that have passed")
     parser.add_argument("patterns", nargs="*", default=["*"], help="names of shards, with * as a wildcard")
     options = parser.parse_args()
 
     shards = [shard for shard in load() if options.release or not shard.release_only]
-    version = tree_version()
+    tree = current_tree()
+    if options.save:
+        return save(tree)
     if options.status:
-        return 0 if report(shards, version) else 1
+        return 0 if report(shards, tree) else 1
 
     for pattern in options.patterns:
         if not any(matches(shard.name, [pattern]) for shard in shards):
             parser.error(f"no shard matches {pattern}: list the shards with `make test-long-status`")
 
-    RESULTS.mkdir(parents=True, exist_ok=True)
+    LOCAL.mkdir(parents=True, exist_ok=True)
     selected = [shard for shard in shards if matches(shard.name, options.patterns)]
-    pending = [shard for shard in selected if options.again or not has_passed(read_result(shard), version)]
-    failed = sum(not run(shard, version) for shard in pending)
+    pending = [shard for shard in selected if options.again or not has_passed(results.read(shard.name, tree), tree)]
+    failed = sum(not run(shard, tree) for shard in pending)
 
-    report(shards, version)
+    report(shards, tree)
     print(f"{len(selected) - failed} passed, {failed} failed")
     return 1 if failed else 0
 

@@ -58,7 +58,7 @@ class Tree:
     def __init__(self, root):
         self.root, self.build = root, root / "build"
         self.command = [sys.executable, "-B", root / "tests/tiers/long.py"]
-        shutil.copytree(ROOT / "tests/tiers", root / "tests/tiers")
+        shutil.copytree(ROOT / "tests/tiers", root / "tests/tiers", ignore=shutil.ignore_patterns("results.json"))
         shutil.copytree(ROOT / "deploy/release", root / "deploy/release")
         (root / "deploy/release/archived-commit").write_text("")
         (root / "tests/tiers/shards.toml").write_text(DEFINITION)
@@ -74,7 +74,19 @@ class Tree:
 
     def commit(self):
         self.git("add", "-A")
-        self.git("commit", "--allow-empty", "-m", "change")
+        self.git("commit", "-m", "change")
+
+    def change(self, name="README.md"):
+        with (self.root / name).open("a") as file:
+            file.write("\n")
+        self.commit()
+
+    def save(self):
+        assert self.run("--save")[::2] == (0, [])
+        self.commit()
+
+    def remove_local_results(self):
+        shutil.rmtree(self.build / "test-long")
 
     def run(self, *arguments):
         """The exit status, the output and the calls of tests/run."""
@@ -98,7 +110,7 @@ def test_only_shards_that_have_not_passed_at_this_commit_run(tree):
     assert tree.run()[::2] == (0, ["first whole"])
     assert tree.run("--status")[::2] == (0, [])
 
-    tree.commit()
+    tree.change()
     status, output, _ = tree.run("--status")
     assert status == 1 and output.count("not run; last passed at 0.") == 3 and "0 of 3 shards" in output
     assert tree.run("second-*")[::2] == (0, ["second 1/2", "second 2/2"])
@@ -121,6 +133,48 @@ def test_a_changed_tree_records_nothing(tree):
 
     (tree.root / "file").unlink()
     assert "0 of 3 shards" in tree.run("--status")[1]
+
+
+def test_another_machine_continues_from_saved_results(tree):
+    (tree.build / "fail-first").touch()
+    assert tree.run("first", "second-1")[0] == 1
+    tree.save()
+    tree.remove_local_results()
+    assert re.search("^first +FAILED", tree.run("--status")[1], re.M)
+
+    (tree.build / "fail-first").unlink()
+    assert tree.run()[::2] == (0, ["first whole", "second 2/2"])
+    tree.save()
+    tree.remove_local_results()
+    assert tree.run("--status")[0] == 0
+
+
+@pytest.mark.parametrize("name", ["README.md", "tests/run", "results.json", "tests/tiers/results.json.old"])
+def test_a_change_to_any_other_file_invalidates_saved_results(tree, name):
+    assert tree.run()[0] == 0
+    tree.save()
+    tree.change(name)
+    assert "0 of 3 shards" in tree.run("--status")[1]
+    assert "results of 0 shards" in tree.run("--save")[1]
+
+
+def test_a_saved_failure_replaces_an_earlier_local_pass(tree):
+    assert tree.run()[0] == 0
+    local = tree.build / "test-long/first.json"
+    earlier_pass = local.read_text()
+
+    (tree.build / "fail-first").touch()
+    assert tree.run("--again", "first")[0] == 1
+    tree.save()
+    local.write_text(earlier_pass)
+    assert "2 of 3 shards" in tree.run("--status")[1]
+
+
+def test_a_changed_tree_saves_nothing(tree):
+    assert tree.run()[0] == 0
+    (tree.root / "file").touch()
+    status, output, _ = tree.run("--save")
+    assert status == 1 and "uncommitted changes" in output and not (tree.root / "tests/tiers/results.json").exists()
 
 
 def test_an_interrupted_run_cleans_up_and_resumes(tree):
@@ -149,5 +203,9 @@ def test_a_stable_release_requires_every_shard_at_its_commit(tree):
 
     assert tree.run("--release")[::2] == (0, ["year whole"])
     assert gate("stable")[::2] == (0, "")
-    tree.commit()
+    tree.save()
+    tree.remove_local_results()
+    assert gate("stable")[::2] == (0, "")
+
+    tree.change()
     assert gate("stable")[0] == 1
