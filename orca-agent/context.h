@@ -31,8 +31,9 @@ struct agent_context {
   void (*deliver)(void *host, const struct agent_event *ev);
   void *host;
 
-  Model__NodeStatus node;       /* owns its strings; set report.node_dirty after a change */
-  struct fault_log *fault_logs; /* private to node/fault_log.c */
+  Model__NodeStatus node;                /* owns its strings; set report.node_dirty after a change */
+  struct fault_log *fault_logs;          /* private to node/fault_log.c */
+  struct earlier_faults *earlier_faults; /* private to node/earlier_faults.c */
   struct report report;
 };
 

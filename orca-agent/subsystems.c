@@ -29,6 +29,7 @@
 #include "orca-agent/network/hairpin.h"
 #include "orca-agent/network/network.h"
 #include "orca-agent/network/wireguard.h"
+#include "orca-agent/node/earlier_faults.h"
 #include "orca-agent/node/node_checks.h"
 #include "orca-agent/node/node_status.h"
 #include "orca-agent/node/packages.h"
@@ -53,6 +54,7 @@ static bool has_keeper(void *arg) {
 static int open_node(struct subsystems *all, struct err *err) {
   (void)err;
   agent_node_status_init(all->agent);
+  earlier_faults_open(all->agent, all->agent->daemon->config.run_dir);
   all->usage = usage_open(all->agent);
   all->checks = node_checks_open(all->agent, has_keeper, all);
   all->packages = packages_open(all->agent);
@@ -66,6 +68,7 @@ static void update_node(struct subsystems *all) {
 
 static void stop_node(struct subsystems *all) {
   node_checks_close(all->checks);
+  earlier_faults_close(all->agent);
 }
 
 static void close_node(struct subsystems *all) {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/bus/pb.h"
+#include "common/spec/spec_units.h"
 
 static bool is_ready(const Model__NodeStatus *status) {
   return status && PB_GET(status, state, MODEL__NODE_STATE__NODE_UNREACHABLE) == MODEL__NODE_STATE__NODE_READY;
@@ -78,6 +79,11 @@ bool node_lacks_docker_chains(const Model__NodeStatus *status) {
 bool node_fault_is_shown(const Model__NodeStatus *status, const Model__NodeFault *fault, const struct node_statuses *all) {
   if (!is_ready(status))
     return false;
+
+  /* A restarted agent reports a path in this form until it has checked the path again. */
+  if (fault->kind == MODEL__NODE_FAULT_KIND__FAULT_UNKNOWN && spec_name_valid(PB_STR(fault->peer)))
+    return is_ready(all->find(all->arg, fault->peer));
+
   if (fault->kind != MODEL__NODE_FAULT_KIND__FAULT_PATH)
     return true;
   const Model__NodeStatus *peer = other_end(fault, all);

@@ -219,6 +219,19 @@ void check_round(struct check_core *core, const struct check_facts *facts, const
   }
 }
 
+void check_each_passed(const struct check_core *core, void (*passed)(void *arg, Model__NodeFaultKind kind, const char *peer), void *arg) {
+  if (core->names.passes >= CHECK_PASSES)
+    passed(arg, MODEL__NODE_FAULT_KIND__FAULT_NAMES, "");
+  if (core->overlay.passes >= CHECK_PASSES)
+    passed(arg, MODEL__NODE_FAULT_KIND__FAULT_OVERLAY, "");
+  if (core->address.passes >= CHECK_PASSES)
+    passed(arg, MODEL__NODE_FAULT_KIND__FAULT_ADDRESS, "");
+
+  for (size_t n = 1; n < OVERLAY_NODES; n++)
+    if (core->paths[n].full.passes >= CHECK_PASSES)
+      passed(arg, MODEL__NODE_FAULT_KIND__FAULT_PATH, core->paths[n].node);
+}
+
 void check_receive(struct check_core *core, const struct check_facts *facts, uint8_t *packet, size_t len, const struct check_actions *actions) {
   uint32_t from = 0, node, network;
   enum check_packet kind = check_packet_read(packet, len, &from);

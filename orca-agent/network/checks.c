@@ -13,6 +13,7 @@
 #include "common/alloc.h"
 #include "common/log.h"
 #include "orca-agent/network/check_core.h"
+#include "orca-agent/node/earlier_faults.h"
 #include "orca-agent/node/faults.h"
 
 #define TUN "/dev/net/tun"
@@ -92,6 +93,10 @@ static void report(void *arg, Model__NodeFaultKind kind, const char *peer, const
     node_fault_clear(c->agent, kind, peer);
 }
 
+static void on_passed(void *agent, Model__NodeFaultKind kind, const char *peer) {
+  earlier_faults_drop(agent, kind, peer);
+}
+
 static void receive(struct checks *c) {
   uint8_t packet[CHECK_PACKET_MAX];
   for (int n = 0; n < PACKETS_AT_ONCE && c->io.active; n++) {
@@ -124,6 +129,7 @@ static void on_round(void *arg) {
   c->facts.docker_runs = c->agent->core->docker == AGENT_DOCKER_UP;
   c->facts.forwarding_is_off = forwarding_is_off();
   check_round(&c->core, &c->facts, &c->actions);
+  check_each_passed(&c->core, on_passed, c->agent);
   if (c->facts.overlay || c->core.overlay.failed || c->core.address.failed)
     loop_timer_in(c->agent->loop, &c->timer, NS_PER_SEC);
 }

@@ -106,7 +106,7 @@ static void after_load(struct firewall_sync *sync) {
   }
 
   sync->client_ip_retry_at = 0;
-  node_fault_clear(sync->agent, CLIENT_IP_FAULT, NULL);
+  node_fault_clear(sync->agent, CLIENT_IP_FAULT, "");
   list(sync, LIST_TABLES);
 }
 

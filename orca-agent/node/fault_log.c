@@ -8,6 +8,7 @@
 #include "common/list.h"
 #include "common/log.h"
 #include "common/log_fold.h"
+#include "orca-agent/node/earlier_faults.h"
 
 /* With these limits, the logger never folds a failure. It would omit the line, and print its count later, even after a recovery. */
 #define FLAPPING_FAILURES LOG_FOLD_BURST
@@ -67,6 +68,9 @@ static struct fault_log *find_or_add(struct agent_context *agent, const Model__N
 }
 
 void fault_log_change(struct agent_context *agent, const Model__NodeFault *fault, bool holds) {
+  if (fault_is_earlier(fault)) /* its end is not always a recovery */
+    return;
+
   struct fault_log *log = find_or_add(agent, fault);
   bool was_flapping = is_flapping(log);
 

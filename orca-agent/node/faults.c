@@ -4,6 +4,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "orca-agent/node/earlier_faults.h"
 #include "orca-agent/node/fault_log.h"
 
 static int compare(const Model__NodeFault *fault, Model__NodeFaultKind kind, const char *peer) {
@@ -34,6 +35,9 @@ void node_fault_set(struct agent_context *agent, Model__NodeFaultKind kind, cons
   node->faults[at] = fault;
   agent->report.node_dirty = true;
   fault_log_change(agent, fault, true);
+
+  earlier_faults_drop(agent, kind, peer);
+  earlier_faults_save(agent);
 }
 
 void node_fault_clear(struct agent_context *agent, Model__NodeFaultKind kind, const char *peer) {
@@ -49,7 +53,12 @@ void node_fault_clear(struct agent_context *agent, Model__NodeFaultKind kind, co
     agent->report.node_dirty = true;
     pb_free(fault);
   }
+
+  if (kept == node->n_faults)
+    return;
+
   node->n_faults = kept;
+  earlier_faults_save(agent);
 }
 
 void node_faults_fini(struct agent_context *agent) {

@@ -7,6 +7,7 @@
 #include "common/alloc.h"
 #include "common/bus/pb.h"
 #include "common/log.h"
+#include "orca-agent/node/earlier_faults.h"
 #include "orca-agent/node/faults.h"
 
 #define EVERY (5 * NS_PER_SEC)
@@ -81,6 +82,9 @@ static void check_disks(struct node_checks *c) {
     snprintf(text, sizeof text, "the disk containing %.200s is full", full);
     node_fault_set(agent, MODEL__NODE_FAULT_KIND__FAULT_DISK, "", text, "free some disk space: `orcactl cleanup` removes unused images");
   }
+
+  if (!full && *engine->root) /* until Docker has connected, its disk is only a guess */
+    earlier_faults_drop(agent, MODEL__NODE_FAULT_KIND__FAULT_DISK, "");
 }
 
 /* ---- Docker ---- */

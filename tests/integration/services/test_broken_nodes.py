@@ -142,6 +142,35 @@ def test_a_node_that_cannot_run_containers_gives_them_up(fault, check, said):
         wait_for(lambda: status(c)["well"] and not engine.docker("ps", "-q"), 60, every=0.5, message="healthy, and the old instance is gone")
 
 
+def test_a_restarted_agent_still_reports_a_full_disk():
+    def restart_agent():
+        os.kill(int((n2.run / "run/agent.pid").read_text()), signal.SIGKILL)
+        wait_for(lambda: "before the agent restarted" in status(c)["summary"], 20, every=0.05, message="the earlier fault")
+
+    def has_failed_again():
+        seen.append(status(c))
+        return n2.state() == "degraded" and "before the agent restarted" not in status(c)["summary"]
+
+    seen = []
+    with Cluster() as c:
+        n2 = c.join("n2")
+        disk = n2.run / "state/store"
+        disk.mkdir(exist_ok=True)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", disk], check=True)
+        try:
+            (disk / "ballast").write_bytes(bytes(1 << 20))
+            wait_for(lambda: n2.state() == "degraded", 40, every=0.2)
+
+            restart_agent()
+            wait_for(has_failed_again, 20, every=0.1)
+            assert not any(one["well"] for one in seen)
+
+            restart_agent()
+        finally:
+            subprocess.run(["umount", disk], check=True)
+        wait_for(lambda: status(c)["well"], 15, every=0.2, message="the check has passed, before the earlier fault expires")
+
+
 def test_a_keeper_that_does_not_probe_is_named(cluster):
     keeper = cluster.kill("keeper", signal.SIGSTOP)
     try:

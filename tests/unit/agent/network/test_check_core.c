@@ -246,6 +246,33 @@ static void test_only_nodes_get_a_reply(void **state) {
   assert_int_equal(w.sent, 1);
 }
 
+static void on_passed(void *kinds, Model__NodeFaultKind kind, const char *peer) {
+  assert_string_equal(peer, kind == PATH ? "n2" : "");
+  *(unsigned *)kinds |= 1u << kind;
+}
+
+static unsigned passed_kinds(void) {
+  unsigned kinds = 0;
+  check_each_passed(&w.core, on_passed, &kinds);
+  return kinds;
+}
+
+static void test_a_new_check_without_a_fault_has_not_passed(void **state) {
+  (void)state;
+  w.core = (struct check_core){0};
+  assert_int_equal(passed_kinds(), 0);
+
+  w.passing = w.dns_code = 0;
+  rounds(5);
+  assert_int_equal(w.changes, 0);
+  assert_int_equal(passed_kinds(), 1u << OVERLAY | 1u << ADDRESS);
+
+  w.passing = 1450;
+  w.dns_code = 5;
+  rounds(3);
+  assert_int_equal(passed_kinds(), 1u << OVERLAY | 1u << ADDRESS | 1u << NAMES | 1u << PATH);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup(test_a_healthy_node_sends_little, begin),
@@ -259,6 +286,7 @@ int main(void) {
       cmocka_unit_test_setup(test_a_lost_address_explains_the_paths, begin),
       cmocka_unit_test_setup(test_overlaps, begin),
       cmocka_unit_test_setup(test_only_nodes_get_a_reply, begin),
+      cmocka_unit_test_setup(test_a_new_check_without_a_fault_has_not_passed, begin),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
