@@ -60,16 +60,31 @@ static int apply(struct volume_edit *edit, const struct change *c, const Model__
   return volume_remove(edit, record, c->copy, err);
 }
 
+/* Only the removal of a whole volume applies to an abandoned one. record may be NULL. */
+static bool applies_to(const struct change *c, const Model__VolumeRecord *record) {
+  if (record && c->verb == REMOVE && !c->copy)
+    return volume_needs_removal(record);
+  return volume_exists(record);
+}
+
 /* A name without a slot stands for all its slots when it is renamed or removed. */
 static int apply_to_all(struct volume_edit *edit, const struct change *c, struct err *err) {
-  const Model__VolumeRecord *record = api_find_volume(edit->cache, &c->of, err);
+  const Model__VolumeRecord *record = volume_get(edit->cache, c->of.project, c->of.name, c->of.slot, NULL);
+  bool is_found = applies_to(c, record);
+  if (is_found && apply(edit, c, record, err) < 0)
+    return -1;
+
   struct api_records slots = volume_slots(edit->cache, c->of.project, c->of.name);
   bool with_slots = (c->verb == RENAME || c->verb == REMOVE) && !*c->of.slot && !*c->to.slot && !c->copy;
-  int rc = record ? apply(edit, c, record, err) : with_slots && err->code != ERR_NOT_FOUND ? 0 : -1;
-  while (rc == 0 && with_slots && (record = api_next(&slots)))
-    if (c->verb == REMOVE ? volume_needs_removal(record) : volume_exists(record))
-      rc = apply(edit, c, record, err);
-  return rc;
+  while (with_slots && (record = api_next(&slots))) {
+    if (!applies_to(c, record))
+      continue;
+    if (apply(edit, c, record, err) < 0)
+      return -1;
+    is_found = true;
+  }
+
+  return is_found ? 0 : api_volume_missing(edit->cache, &c->of, err);
 }
 
 static int build(struct api_write *w, struct storec_txn *txn, struct err *err) {

@@ -29,18 +29,25 @@ bool api_volume_name(struct api_request *r, struct volume_name *ret) {
   return false;
 }
 
-const Model__VolumeRecord *api_find_volume(const struct api_cache *cache, const struct volume_name *of, struct err *err) {
+int api_volume_missing(const struct api_cache *cache, const struct volume_name *of, struct err *err) {
   char id[VOLUME_ID_MAX];
-  const Model__VolumeRecord *record = volume_get(cache, of->project, of->name, of->slot, NULL);
-  struct api_records slots = volume_slots(cache, of->project, of->name);
-  if (volume_exists(record))
-    return record;
   volume_id(id, of->project, of->name, of->slot);
   err_set(err, ERR_NOT_FOUND, "volume not found: %s", id);
-  while (!*of->slot && (record = api_next(&slots)))
+
+  struct api_records slots = volume_slots(cache, of->project, of->name);
+  for (const Model__VolumeRecord *record; !*of->slot && (record = api_next(&slots));)
     if (volume_exists(record))
       err_set(err, ERR_UNPROCESSABLE, "%s: each %s has its own volume with this name%s: specify one, such as %s@%s", id,
               record->member ? "member" : "node", record->member ? "" : " (replicas = \"per-node\")", id, record->slot);
+  return -1;
+}
+
+const Model__VolumeRecord *api_find_volume(const struct api_cache *cache, const struct volume_name *of, struct err *err) {
+  const Model__VolumeRecord *record = volume_get(cache, of->project, of->name, of->slot, NULL);
+  if (volume_exists(record))
+    return record;
+
+  api_volume_missing(cache, of, err);
   return NULL;
 }
 

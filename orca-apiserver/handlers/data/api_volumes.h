@@ -13,6 +13,8 @@ struct volume_name {
 bool api_volume_name(struct api_request *request, struct volume_name *ret);
 /* The volume; borrowed from the cache. NULL: err. */
 const Model__VolumeRecord *api_find_volume(const struct api_cache *cache, const struct volume_name *name, struct err *err);
+/* Sets the error for a name that matches no volume, and returns -1. */
+int api_volume_missing(const struct api_cache *cache, const struct volume_name *name, struct err *err);
 
 /* Answers with the events of a move that has begun. */
 void api_follow_move(struct api_request *request, const char *project, const char *operation);

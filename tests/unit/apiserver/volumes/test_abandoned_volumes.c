@@ -20,6 +20,7 @@ static int setup(void **state) {
 
   put(w, KEY_SCHEDULER_LEADER, &leader.base);
   put_node(w, "n1", true, NULL);
+  put_token(w, "admin", "secret", "admin", NULL, 0);
   *state = w;
   return 0;
 }
@@ -28,18 +29,27 @@ static const Model__VolumeRecord *new_volume(const struct world *w, const char *
   return volume_get(&w->api.cache, project, "new", "n1", NULL);
 }
 
-static void put_abandoned(struct world *w, const char *project) {
+static void put_abandoned_slot(struct world *w, const char *project, const char *slot) {
   struct storec_txn *txn = storec_txn_new();
   struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "apiserver");
-  Model__VolumeRecord *record = volume_edit_open(&edit, project, "new", "n1");
+  Model__VolumeRecord *record = volume_edit_open(&edit, project, "new", slot);
 
   volume_create(&edit, record, MODEL__VOLUME_STORAGE__STORAGE_DOCKER, MODEL__VOLUME_STATE__VOLUME_FILLING);
   volume_add_first_copy(&edit, record, "n1");
   volume_abandon(&edit, record);
   volume_edit_end(&edit);
   commit(w, txn);
+}
 
+static void put_abandoned(struct world *w, const char *project) {
+  put_abandoned_slot(w, project, "n1");
   assert_non_null(volume_abandoned_copy(new_volume(w, project)));
+}
+
+static void expect_removal_status(struct world *w, const char *path, int status) {
+  struct api_request *r = ask(w, "DELETE", path, "secret", NULL, NULL, NULL);
+  assert_int_equal(r->status, status);
+  api_request_unref(r);
 }
 
 static void report_late(struct world *w, const char *project) {
@@ -92,14 +102,41 @@ static void the_volume_reappears_without_a_cleanup(void **state) {
 
 static void removing_all_slots_discards_the_volume(void **state) {
   struct world *w = *state;
-  put_token(w, "admin", "secret", "admin", NULL, 0);
   put_volume(w, "new", "n2", "n2");
   put_abandoned(w, "shop");
 
-  struct api_request *r = ask(w, "DELETE", "/api/v1/volumes/new?project=shop", "secret", NULL, NULL, NULL);
-  assert_int_equal(r->status, 200);
-  api_request_unref(r);
+  expect_removal_status(w, "/api/v1/volumes/new?project=shop", 200);
   expect_discarded_after_late_report(w, "shop");
+}
+
+static void removal_needs_no_live_slot(void **state) {
+  struct world *w = *state;
+  put_abandoned(w, "shop");
+
+  expect_removal_status(w, "/api/v1/volumes/new?project=shop", 200);
+  expect_discarded_after_late_report(w, "shop");
+  expect_removal_status(w, "/api/v1/volumes/new?project=shop", 404);
+}
+
+static void an_abandoned_slot_can_be_removed_alone(void **state) {
+  struct world *w = *state;
+  put_volume(w, "new", "n2", "n2");
+  put_abandoned(w, "shop");
+
+  expect_removal_status(w, "/api/v1/volumes/new@n1?project=shop", 200);
+  assert_true(volume_exists(volume_get(&w->api.cache, "shop", "new", "n2", NULL)));
+  expect_discarded_after_late_report(w, "shop");
+}
+
+static void a_volume_without_slots_can_be_removed(void **state) {
+  struct world *w = *state;
+  put_abandoned_slot(w, "shop", "");
+
+  expect_removal_status(w, "/api/v1/volumes/new?project=shop&copy=1", 404);
+  assert_non_null(volume_abandoned_copy(volume_get(&w->api.cache, "shop", "new", "", NULL)));
+
+  expect_removal_status(w, "/api/v1/volumes/new?project=shop", 200);
+  assert_null(volume_abandoned_copy(volume_get(&w->api.cache, "shop", "new", "", NULL)));
 }
 
 static void a_database_operation_discards_only_its_own_volume(void **state) {
@@ -146,6 +183,9 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(the_volume_reappears_without_a_cleanup, setup, world_teardown),
       cmocka_unit_test_setup_teardown(removing_all_slots_discards_the_volume, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(removal_needs_no_live_slot, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(an_abandoned_slot_can_be_removed_alone, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(a_volume_without_slots_can_be_removed, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_database_operation_discards_only_its_own_volume, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_removed_preview_discards_its_volume, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_removed_sandbox_discards_its_volume, setup, world_teardown),
