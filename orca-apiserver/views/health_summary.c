@@ -22,6 +22,7 @@
 #define EXPIRY_WRONG_DAYS 7
 #define PROXY_GRACE_MS 10000 /* for a proxy to connect after its node or this API server has started */
 #define EXPIRY_NOTE_DAYS 21
+#define REPLICATED_MEMBERS_MIN 3 /* with fewer, every rollout leaves the leader alone */
 
 void health_summary_add(struct health_summary *h, int weight, const char *fmt, ...) {
   char whole[2 * HEALTH_TEXT_MAX];
@@ -40,6 +41,15 @@ void health_summary_add(struct health_summary *h, int weight, const char *fmt, .
   va_end(ap);
   h->reasons[at].weight = weight;
   api_message_copy(h->reasons[at].text, sizeof h->reasons[at].text, whole);
+}
+
+/* A rollout stops one member at a time, so it does not explain why a leader has no ready follower. Synchronous commits block in that state. */
+static bool lacks_followers(const struct api_view *v) {
+  bool is_established = v->rollout && v->rollout->stable_revision;
+  if (!is_established || !spec_own_role(v->spec) || !v->spec->identity)
+    return false;
+
+  return v->replicas >= REPLICATED_MEMBERS_MIN && v->ready <= 1;
 }
 
 void health_summary_service(struct health_summary *h, const struct api_view *v) {
@@ -61,7 +71,11 @@ void health_summary_service(struct health_summary *h, const struct api_view *v) 
       health_summary_add(h, words[i].weight, "%s/%s %s%s%s", project, name, words[i].text, *v->last_error ? ": " : "", v->last_error);
       return;
     }
-  if (strcmp(v->status, "deploying") == 0)
+
+  bool is_deploying = strcmp(v->status, "deploying") == 0;
+  if (is_deploying && lacks_followers(v))
+    health_summary_add(h, 60, "%s/%s is being deployed, and has too few ready members%s%s", project, name, *v->last_error ? ": " : "", v->last_error);
+  else if (is_deploying)
     health_summary_add(h, 20, "%s/%s is being deployed%s%s", project, name, *v->last_error ? ": " : "", v->last_error);
   else if (v->secrets_newer)
     health_summary_add(h, 10, "%s/%s is running with outdated secrets", project, name);

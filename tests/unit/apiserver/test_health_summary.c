@@ -41,6 +41,43 @@ static void a_healthy_cluster(void **state) {
   assert_string_equal(line(&h), "Healthy: 4 services, 3 of 4 instances ready; shop/api is being deployed; shop/old is running with outdated secrets");
 }
 
+static void a_deploy_does_not_hide_a_leader_without_followers(void **state) {
+  (void)state;
+  static const struct {
+    uint32_t ready, replicas, stable_revision;
+    bool identity, has_role;
+    const char *text;
+  } cases[] = {
+      {1, 3, 1, true, true, "Not healthy: shop/db is being deployed, and has too few ready members: no WAL"},
+      {0, 3, 1, true, true, "Not healthy: shop/db is being deployed, and has too few ready members: no WAL"},
+      {2, 3, 1, true, true, "Healthy: 1 service, 2 of 3 instances ready; shop/db is being deployed: no WAL"},
+      {1, 2, 1, true, true, "Healthy: 1 service, 1 of 2 instances ready; shop/db is being deployed: no WAL"},
+      {1, 3, 0, true, true, "Healthy: 1 service, 1 of 3 instances ready; shop/db is being deployed: no WAL"},
+      {1, 3, 1, false, true, "Healthy: 1 service, 1 of 3 instances ready; shop/db is being deployed: no WAL"},
+      {1, 3, 1, true, false, "Healthy: 1 service, 1 of 3 instances ready; shop/db is being deployed: no WAL"},
+  };
+  Model__Service service = MODEL__SERVICE__INIT;
+  Model__ServiceSpec spec = MODEL__SERVICE_SPEC__INIT;
+  Model__Rollout rollout = MODEL__ROLLOUT__INIT;
+  Model__Probe role = MODEL__PROBE__INIT, *roles = &role;
+  service.project = TEXT("shop");
+  service.name = spec.name = role.name = TEXT("db");
+  spec.roles = &roles;
+
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct api_view v = {.service = &service, .spec = &spec, .rollout = &rollout, .status = "deploying", .last_error = "no WAL"};
+    v.ready = cases[i].ready;
+    v.replicas = cases[i].replicas;
+    spec.n_roles = cases[i].has_role;
+    PB_SET(&spec, identity, cases[i].identity);
+    PB_SET(&rollout, stable_revision, cases[i].stable_revision);
+
+    struct health_summary h = {0};
+    health_summary_service(&h, &v);
+    assert_string_equal(line(&h), cases[i].text);
+  }
+}
+
 static void the_two_most_important_reasons_are_shown(void **state) {
   (void)state;
   struct health_summary h = {0};
@@ -248,6 +285,7 @@ static void certificates(void **state) {
 
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(a_healthy_cluster),
+                                     cmocka_unit_test(a_deploy_does_not_hide_a_leader_without_followers),
                                      cmocka_unit_test(the_two_most_important_reasons_are_shown),
                                      cmocka_unit_test(further_reasons_are_counted),
                                      cmocka_unit_test(jobs),
