@@ -43,6 +43,8 @@ MACHINE := $(shell $(CC) -dumpmachine 2>/dev/null)# empty until `make up` has in
 HARDEN := -fstack-protector-strong -fstack-clash-protection $(if $(filter x86_64%,$(MACHINE)),-fcf-protection,-mbranch-protection=standard) -fPIE
 # Initializers such as `= {0}` must zero padding and a union's unused bytes. GCC 15 and later need this flag; Clang 20 and later do it by default.
 HARDEN += $(if $(CLANG),,-fzero-init-padding-bits=all)
+# Clang 19 lacks that flag, so it zeroes all local variables instead.
+HARDEN += $(if $(findstring clang version 19.,$(COMPILER)),-ftrivial-auto-var-init=zero)
 ifeq ($(SAN)$(COV),)
 HARDEN += -D_FORTIFY_SOURCE=2 -fno-asynchronous-unwind-tables # nothing unwinds in C; debuggers have .debug_frame
 # What is not asked thousands of times a second is made small instead of fast.
