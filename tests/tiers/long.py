@@ -62,7 +62,8 @@ def execute(shard: Shard, log: pathlib.Path) -> bool:
             stop(process)
 
 
-def run(shard: Shard, tree: Tree | None) -> bool:
+def run(shard: Shard) -> bool:
+    tree = current_tree()  # results may have been saved and committed since the previous shard
     log = LOCAL / f"{shard.name}.log"
     print(f"{shard.name}: running, with output in {log.relative_to(ROOT)}", flush=True)
     began = time.monotonic()
@@ -124,9 +125,9 @@ def main() -> int:
     LOCAL.mkdir(parents=True, exist_ok=True)
     selected = [shard for shard in shards if matches(shard.name, options.patterns)]
     pending = [shard for shard in selected if options.again or not has_passed(results.read(shard.name, tree), tree)]
-    failed = sum(not run(shard, tree) for shard in pending)
+    failed = sum(not run(shard) for shard in pending)
 
-    report(shards, tree)
+    report(shards, current_tree())
     print(f"{len(selected) - failed} passed, {failed} failed")
     return 1 if failed else 0
 

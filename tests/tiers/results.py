@@ -45,7 +45,7 @@ def after_run(previous: Result | None, tree: Tree, passed: bool, seconds: int) -
 
 
 def choose(candidates: Iterable[Result], tree: Tree | None) -> Result | None:
-    """Prefers a result that applies to the tree, then the later run. If two machines ran independently, a failure wins."""
+    """Prefers a result that applies to the tree, then the higher run count. If the counts are equal, a failure wins."""
     return max(candidates, key=lambda result: (applies(result, tree), result.runs, not result.passed), default=None)
 
 

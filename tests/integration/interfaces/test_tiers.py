@@ -26,6 +26,7 @@ RUNNER = """#!/bin/sh
 cd "$(dirname "$0")/../build"
 echo "$1 ${ORCA_TEST_SLICE:-whole}" >>calls
 [ ! -e "edit-$1" ] || echo edited >../file
+[ ! -e "commit-$1" ] || git -c user.name=test -c user.email=test@example.test commit -q --allow-empty -m change
 [ ! -e "hang-$1" ] || { trap 'touch cleaned; exit 1' TERM; touch hanging; sleep 60; }
 [ ! -e "fail-$1" ]
 """
@@ -168,6 +169,11 @@ def test_a_saved_failure_replaces_an_earlier_local_pass(tree):
     tree.save()
     local.write_text(earlier_pass)
     assert "2 of 3 shards" in tree.run("--status")[1]
+
+
+def test_shards_after_a_commit_are_recorded(tree):
+    (tree.build / "commit-first").touch()
+    assert "2 of 3 shards" in tree.run()[1]
 
 
 def test_a_changed_tree_saves_nothing(tree):
