@@ -9,6 +9,7 @@
 #include "orca-apiserver/sandboxes/sandbox.h"
 #include "orca-apiserver/state/volumes/volume_edit.h"
 #include "orca-apiserver/state/volumes/volume_lookup.h"
+#include "orca-apiserver/state/volumes/volume_restore.h"
 #include "tests/unit/apiserver/access.h"
 
 #define SANDBOX SANDBOX_PREFIX "1"
@@ -139,6 +140,23 @@ static void a_volume_without_slots_can_be_removed(void **state) {
   assert_null(volume_abandoned_copy(volume_get(&w->api.cache, "shop", "new", "", NULL)));
 }
 
+static void removal_does_not_cancel_a_restore_into_a_new_volume(void **state) {
+  struct world *w = *state;
+  const char *name = "new";
+  const struct volume_restore request = {
+      .id = "restore-1", .backup = "shop.db.1", .project = "shop", .names = &name, .count = 1, .node = "n1", .loader = ""};
+
+  struct err err;
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "apiserver");
+  assert_int_equal(volume_begin_restore(&edit, &request, &err), 0);
+  volume_edit_end(&edit);
+  commit(w, txn);
+
+  expect_removal_status(w, "/api/v1/volumes/new?project=shop", 409);
+  assert_non_null(volume_get(&w->api.cache, "shop", "new", "", NULL)->operation);
+}
+
 static void a_database_operation_discards_only_its_own_volume(void **state) {
   struct world *w = *state;
   put_abandoned(w, "shop");
@@ -186,6 +204,7 @@ int main(void) {
       cmocka_unit_test_setup_teardown(removal_needs_no_live_slot, setup, world_teardown),
       cmocka_unit_test_setup_teardown(an_abandoned_slot_can_be_removed_alone, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_volume_without_slots_can_be_removed, setup, world_teardown),
+      cmocka_unit_test_setup_teardown(removal_does_not_cancel_a_restore_into_a_new_volume, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_database_operation_discards_only_its_own_volume, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_removed_preview_discards_its_volume, setup, world_teardown),
       cmocka_unit_test_setup_teardown(a_removed_sandbox_discards_its_volume, setup, world_teardown),
