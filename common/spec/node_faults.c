@@ -80,7 +80,7 @@ bool node_fault_is_shown(const Model__NodeStatus *status, const Model__NodeFault
   if (!is_ready(status))
     return false;
 
-  /* A restarted agent reports a path in this form until it has checked the path again. */
+  /* After an agent restart, an earlier path fault has the kind FAULT_UNKNOWN. Hide it unless its peer is ready. */
   if (fault->kind == MODEL__NODE_FAULT_KIND__FAULT_UNKNOWN && spec_name_valid(PB_STR(fault->peer)))
     return is_ready(all->find(all->arg, fault->peer));
 

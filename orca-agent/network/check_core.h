@@ -68,7 +68,7 @@ struct check_actions {
 uint32_t check_address(struct overlay_range subnet, uint32_t node);
 /* Call it once a second, after check_receive() for all that has arrived. */
 void check_round(struct check_core *core, const struct check_facts *facts, const struct check_actions *actions);
-/* Calls `passed` for each check that has passed CHECK_PASSES times in a row. Other checks may have no fault only because they are new. */
+/* Calls passed() for each check with CHECK_PASSES consecutive passes. A check without a fault may not have a result yet. */
 void check_each_passed(const struct check_core *core, void (*passed)(void *arg, Model__NodeFaultKind kind, const char *peer), void *arg);
 /* Takes a packet to the node's check_address(). May overwrite it. */
 void check_receive(struct check_core *core, const struct check_facts *facts, uint8_t *packet, size_t len, const struct check_actions *actions);

@@ -140,7 +140,7 @@ void earlier_faults_open(struct agent_context *agent, const char *run_dir) {
   }
 
   agent->earlier_faults = earlier; /* last, so that the loop above does not rewrite the file */
-  loop_timer_in(agent->loop, &earlier->expiry, EARLIER_FAULTS_LAST);
+  loop_timer_in(agent->loop, &earlier->expiry, EARLIER_FAULTS_TTL);
 }
 
 void earlier_faults_close(struct agent_context *agent) {

@@ -7,18 +7,19 @@
 
 #include "orca-agent/context.h"
 
-/* Limits a fault whose check no longer runs, such as the path to a removed node. A network check needs about 16 s to fail. */
-#define EARLIER_FAULTS_LAST (30 * NS_PER_SEC)
+/* Maximum lifetime of an earlier fault, in case its check no longer runs. A network check needs about 16 s to fail. */
+#define EARLIER_FAULTS_TTL (30 * NS_PER_SEC)
 
 /* Adds the saved faults to agent->node, which must have none yet. The other functions do nothing before this call. */
 void earlier_faults_open(struct agent_context *agent, const char *run_dir);
 void earlier_faults_close(struct agent_context *agent); /* keeps the file */
 
-/* Call it when a check has passed or has failed again. peer: as for node_fault_set(). */
+/* Removes the check's earlier fault. Call it when the check has passed or failed again. peer: as for node_fault_set(). */
 void earlier_faults_drop(struct agent_context *agent, Model__NodeFaultKind kind, const char *peer);
 /* Call it after a change of the faults in agent->node. */
 void earlier_faults_save(struct agent_context *agent);
 
+/* Returns whether the fault was restored from before the restart. */
 bool fault_is_earlier(const Model__NodeFault *fault);
 
 #endif

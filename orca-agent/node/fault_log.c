@@ -68,7 +68,7 @@ static struct fault_log *find_or_add(struct agent_context *agent, const Model__N
 }
 
 void fault_log_change(struct agent_context *agent, const Model__NodeFault *fault, bool holds) {
-  if (fault_is_earlier(fault)) /* its end is not always a recovery */
+  if (fault_is_earlier(fault)) /* it can expire without a recovery, so do not log it */
     return;
 
   struct fault_log *log = find_or_add(agent, fault);

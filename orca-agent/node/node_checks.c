@@ -83,7 +83,7 @@ static void check_disks(struct node_checks *c) {
     node_fault_set(agent, MODEL__NODE_FAULT_KIND__FAULT_DISK, "", text, "free some disk space: `orcactl cleanup` removes unused images");
   }
 
-  if (!full && *engine->root) /* until Docker has connected, its disk is only a guess */
+  if (!full && *engine->root) /* Docker's data directory is unknown until Docker has connected */
     earlier_faults_drop(agent, MODEL__NODE_FAULT_KIND__FAULT_DISK, "");
 }
 

@@ -22,7 +22,7 @@
 #define EXPIRY_WRONG_DAYS 7
 #define PROXY_GRACE_MS 10000 /* for a proxy to connect after its node or this API server has started */
 #define EXPIRY_NOTE_DAYS 21
-#define REPLICATED_MEMBERS_MIN 3 /* with fewer, every rollout leaves the leader alone */
+#define REPLICATED_MEMBERS_MIN 3 /* with fewer members, a normal rollout also leaves at most one ready */
 
 void health_summary_add(struct health_summary *h, int weight, const char *fmt, ...) {
   char whole[2 * HEALTH_TEXT_MAX];
@@ -43,7 +43,7 @@ void health_summary_add(struct health_summary *h, int weight, const char *fmt, .
   api_message_copy(h->reasons[at].text, sizeof h->reasons[at].text, whole);
 }
 
-/* A rollout stops one member at a time, so it does not explain why a leader has no ready follower. Synchronous commits block in that state. */
+/* Returns whether at most one member is ready, so that synchronous commits may block. A rolling update stops only one member at a time. */
 static bool lacks_followers(const struct api_view *v) {
   bool is_established = v->rollout && v->rollout->stable_revision;
   if (!is_established || !spec_own_role(v->spec) || !v->spec->identity)

@@ -60,7 +60,7 @@ static int apply(struct volume_edit *edit, const struct change *c, const Model__
   return volume_remove(edit, record, c->copy, err);
 }
 
-/* Only the removal of a whole volume applies to an abandoned one. record may be NULL. */
+/* Returns whether the change applies to the record, which may be NULL. Only a full removal applies to an abandoned volume. */
 static bool applies_to(const struct change *c, const Model__VolumeRecord *record) {
   if (record && c->verb == REMOVE && !c->copy)
     return volume_needs_removal(record);

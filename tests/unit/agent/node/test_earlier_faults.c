@@ -97,7 +97,7 @@ static void a_new_failure_replaces_the_earlier_fault(void **state) {
   node_fault_set(&agent, DISK, "", "the disk is full", "");
   assert_int_equal(agent.node.n_faults, 1);
 
-  pass(EARLIER_FAULTS_LAST);
+  pass(EARLIER_FAULTS_TTL);
   assert_non_null(node_fault_to_avoid(&agent.node, &nodes));
 
   node_fault_clear(&agent, DISK, NULL);
@@ -136,7 +136,7 @@ static void a_fault_without_a_result_expires(void **state) {
   restart();
   node_fault_set(&agent, UNKNOWN, "", "another fault", "");
 
-  pass(EARLIER_FAULTS_LAST - NS_PER_SEC);
+  pass(EARLIER_FAULTS_TTL - NS_PER_SEC);
   assert_int_equal(agent.node.n_faults, 2);
 
   pass(NS_PER_SEC);
