@@ -1,6 +1,7 @@
 """Images made of Debian's packages as this machine has installed them, with the libraries that they need and with busybox. That takes seconds."""
 import io
 import os
+import pathlib
 import platform
 import re
 import subprocess
@@ -23,7 +24,9 @@ def _is_elf(path: str) -> bool:
 def shared_libraries(files: list[str]) -> list[str]:
     """Prefers Debian's libraries. An image has no ld.so.cache, so its loader would miss others, such as a newer GCC's libstdc++."""
     listed = output_of("env", f"LD_LIBRARY_PATH=/lib/{platform.machine()}-linux-gnu", "ldd", *filter(_is_elf, files))
-    return re.findall(r"(/\S+\.so[.\d]*) \(", listed)
+
+    # A run path of "$ORIGIN/." gives a library a second spelling, and Docker rejects duplicate entries.
+    return sorted({str(pathlib.PurePath(path)) for path in re.findall(r"(/\S+\.so[.\d]*) \(", listed)})
 
 
 def package_files(packages: tuple[str, ...], unused: re.Pattern[str] | None = None) -> list[str]:

@@ -25,7 +25,7 @@ def postgres_image(tag):
     with tarfile.open(fileobj=image, mode="w") as tar:
         for path in [*programs, *(str(FOLDER / f"lib/{name}.so") for name in ("plpgsql", "dict_snowball", "amcheck"))]:
             tar.add(os.path.realpath(path), path)
-        for library in sorted(set(shared_libraries(programs))):
+        for library in shared_libraries(programs):
             tar.add(os.path.realpath(library), library)
         tar.add("/usr/share/postgresql/15", "usr/share/postgresql/15")
         tar.add("/usr/share/zoneinfo/Etc/UTC", "usr/share/zoneinfo/Etc/UTC")
