@@ -95,12 +95,12 @@ class Agent:
 
     def _read(self, stream):
         for line in stream:
-            self.lines.put(json.loads(line))
+            self.lines.put(line)
 
     def _drain(self):
         while True:
             try:
-                self.said.append(self.lines.get_nowait())
+                self.said.append(json.loads(self.lines.get_nowait()))  # parsed here, so that a malformed line fails the test
             except queue.Empty:
                 return
 

@@ -250,7 +250,7 @@ static void keeper_up(void *arg, struct bus_conn *conn) {
   Keeper__Call call = KEEPER__CALL__INIT;
   call.body_case = KEEPER__CALL__BODY_HELLO;
   call.hello = &hello;
-  bus_call(conn, &call.base, 0, &keeper_ops, (char[]){"targets_ended"});
+  bus_call(conn, &call.base, 0, &keeper_ops, PB_BORROW("targets_ended"));
   say("keeper_up", json_true());
 }
 
@@ -301,7 +301,7 @@ static void send_exec(char **word, size_t count) {
   Keeper__Call call = KEEPER__CALL__INIT;
   call.body_case = KEEPER__CALL__BODY_EXEC;
   call.exec = &m;
-  bus_call(drive.keeper, &call.base, NS_PER_SEC * 30, &keeper_ops, (char[]){"exec_failed"});
+  bus_call(drive.keeper, &call.base, NS_PER_SEC * 30, &keeper_ops, PB_BORROW("exec_failed"));
 }
 
 /* ---- commands ---- */
