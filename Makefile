@@ -179,7 +179,7 @@ help:
 	  'make check         run the unit tests and lints of one area, without Docker (for example, AREA=proxy)' \
 	  'make test          install dependencies, then run the unit tests, simulations, lints and the main path of every feature' \
 	  'make test-risk     run the other system tests of CI: data, access, an upgrade and sanitized daemons' \
-	  'make test-long     run the shards of the slow tests that have not passed at this commit (options: SHARD=cluster-*, AGAIN=1)' \
+	  'make test-long     run the shards of the slow tests that have not passed on this tree (options: SHARD=cluster-*, AGAIN=1)' \
 	  'make test-long-status  list the shards and their results' \
 	  'make test-long-save  copy the results to a tracked file, so that another machine can continue' \
 	  'make test-year     simulate a year of daily work and accidents on three servers (SEED=1)' \

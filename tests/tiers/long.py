@@ -1,4 +1,4 @@
-"""`make test-long`: runs the shards that have not passed at this commit, and reports the state of all shards.
+"""`make test-long`: runs the shards that have not passed on this tree, and reports the state of all shards.
 
 Results are kept in build/test-long, with each shard's output. A tree with uncommitted changes runs every selected shard and records nothing."""
 import argparse
@@ -104,7 +104,7 @@ def save(tree: Tree | None) -> int:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--status", action="store_true", help="only report; exit with 0 if all shards have passed at this commit")
+    parser.add_argument("--status", action="store_true", help="only report; exit with 0 if all shards have passed on this tree")
     parser.add_argument("--save", action="store_true", help="only copy the results to a tracked file, for other machines")
     parser.add_argument("--release", action="store_true", help="include the shards that only a release requires")
     parser.add_argument("--again", action="store_true", help="also run the shards that have passed")
