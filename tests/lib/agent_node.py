@@ -33,6 +33,14 @@ def make_image():
     return IMAGE
 
 
+def parse_drive_line(line):
+    """Call this on the test's thread. It raises AssertionError, because wait_for() ignores JSON errors."""
+    try:
+        return json.loads(line)
+    except json.JSONDecodeError as error:
+        raise AssertionError(f"agent-drive printed invalid JSON: {line!r}") from error
+
+
 class Agent:
     def __init__(self, node="n1", cluster=None, docker_socket="/run/docker.sock", start=True):
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="orca-agent-"))
@@ -100,7 +108,7 @@ class Agent:
     def _drain(self):
         while True:
             try:
-                self.said.append(json.loads(self.lines.get_nowait()))  # parsed here, so that a malformed line fails the test
+                self.said.append(parse_drive_line(self.lines.get_nowait()))
             except queue.Empty:
                 return
 

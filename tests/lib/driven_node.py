@@ -1,9 +1,9 @@
 """A machine with systemd whose installed agent gets its orders from tests/tools/agent-drive.c, for what two nodes do together without masters."""
-import json
 import queue
 import subprocess
 import threading
 
+from agent_node import parse_drive_line
 from orca import ROOT, wait_for
 from systemd_node import SystemdNode, host_docker
 
@@ -30,7 +30,7 @@ class DrivenNode(SystemdNode):
         self.copy(ROOT / "build/tests/agent-drive", "/root/agent-drive")
         self.drive = subprocess.Popen(["docker", "exec", "-i", self.container, "/root/agent-drive", "/root/drive", self.name, CLUSTER, self.address, "6881", "/run/docker.sock"],
                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
-        threading.Thread(target=lambda: [self.lines.put(json.loads(line)) for line in self.drive.stdout], daemon=True).start()
+        threading.Thread(target=lambda: [self.lines.put(line) for line in self.drive.stdout], daemon=True).start()
         self.wait(lambda kind, _: kind == "listening", "the master listens")
         self.sh("sed -e 's#/root/drive/state#/var/lib/orca#; s#/root/drive/run#/run/orca#; s#/root/drive/keys#/etc/orca/keys#' /root/drive/node.toml >/etc/orca/node.toml && "
                 "cp /root/drive/keys/agent* /etc/orca/keys/ && systemd-tmpfiles --create orca.conf && systemctl start orca-agent")
@@ -57,7 +57,7 @@ class DrivenNode(SystemdNode):
 
     def _take(self):
         while not self.lines.empty():
-            self.said.append(self.lines.get_nowait())
+            self.said.append(parse_drive_line(self.lines.get_nowait()))
 
     def running(self, instance, since=0, **want):
         """The instance's address, once it runs."""
