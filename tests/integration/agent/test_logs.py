@@ -169,7 +169,10 @@ def test_instances_that_come_join_and_those_that_go_leave_with_their_last_words(
 
 
 @pytest.fixture
-def rotating():
+def rotating(monkeypatch):
+    # AddressSanitizer's fake stacks fill as a daemon works. At their default size, they add about 7 MB to the growth that these tests limit.
+    monkeypatch.setenv("ASAN_OPTIONS", os.environ.get("ASAN_OPTIONS", "") + ":max_uar_stack_size_log=17")
+
     with Cluster(start=False) as c:
         (c.infra / "cluster.toml").write_text('[cluster]\nname = "test"\n[logs]\nmax_size = "12Mi"\nmax_files = 20\n')
         c.start()
