@@ -4,7 +4,7 @@ import itertools
 import pytest
 from agent_node import IMAGE, Agent, service
 from servers.fake_engine import FakeEngine
-from orca import Cluster
+from orca import Cluster, wait_for
 from servers.private_docker import PrivateDocker
 
 
@@ -21,6 +21,7 @@ def test_docker_29_refuses_old_versions_and_gives_local_images_a_digest():
         engine.asked.clear()
         mark = a.mark()
         engine.hang_up()
+        wait_for(lambda: any(path.startswith("/v1.43/") for _, path in engine.asked), message="the agent has reconnected")
         a.wait(lambda kind, v: kind == "node" and v["docker_ok"], mark)
         # The log history may poll just before the hangup.
         paths = itertools.dropwhile(lambda path: "/logs?" in path, [path for _, path in engine.asked])
