@@ -93,6 +93,15 @@ def attack(c, role, server, what, *args, timeout=60):
     return told
 
 
+def impersonate(c, role, what, *args):
+    """Stops the real daemon meanwhile. Otherwise it reconnects with the same key, and the API server closes our connection."""
+    real = c.kill(role, signal.SIGSTOP)
+    try:
+        return attack(c, role, "apiserver", what, *args)
+    finally:
+        os.kill(real, signal.SIGCONT)
+
+
 REFUSED = {"apiserver": ["orca_bus_refused_malformed_total"], "store": ["store"], "agent": []}
 PEERS = [("agent", "apiserver"), ("proxy", "apiserver"), ("keeper", "apiserver"), ("scheduler", "store"), ("apiserver", "store"), ("keeper", "agent")]
 
@@ -154,18 +163,14 @@ def test_many_conversations_under_one_key(cluster, role, server):
 @pytest.mark.parametrize("role,denied", [("agent", 300), ("proxy", 300), ("keeper", 800)])
 def test_another_roles_calls(cluster, role, denied):
     w = Watch(cluster)
-    real = cluster.kill(role, signal.SIGSTOP)  # else it connects again with the same key, which ends our connection
-    try:
-        told = attack(cluster, role, "apiserver", "node")
-    finally:
-        os.kill(real, signal.SIGCONT)
+    told = impersonate(cluster, role, "node")
     assert told["errors"]["denied"] >= denied
     w.check(["orca_gateway_refused_total"])
 
 
 def test_what_an_agent_may_say_of_whom(cluster):
     w = Watch(cluster)
-    attack(cluster, "agent", "apiserver", "status", "shop/web.1")
+    impersonate(cluster, "agent", "status", "shop/web.1")
     w.check(["orca_gateway_refused_total"])
     status = wait_for(lambda: next((i for i in cluster.instances("web") if i["ready"]), None))
     text = json.dumps(cluster.api("GET", "/api/v1/services/web").json()) + json.dumps(cluster.api("GET", "/api/v1/nodes").json())
@@ -177,7 +182,7 @@ def test_what_an_agent_may_say_of_whom(cluster):
 @pytest.mark.long
 def test_events_without_end(cluster):
     w = Watch(cluster)
-    attack(cluster, "agent", "apiserver", "events", 200)
+    impersonate(cluster, "agent", "events", 200)
     w.check()
     assert len(cluster.api("GET", "/api/v1/events").text) < 8 << 20
 
