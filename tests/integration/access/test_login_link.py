@@ -48,6 +48,8 @@ def test_a_link_logs_in_once_with_the_rights_of_its_token():
 def test_of_three_masters_only_one_takes_a_link():
     with Cluster() as c:
         masters = [c.address, *(c.join(name, "--master").address for name in ("n2", "n3"))]
+        wait_for(lambda: all(c.api("GET", "/api/v1/nodes", address=master).status == 200 for master in masters), message="every master has reached the store")
+
         for _ in range(5):
             code = code_of(c.ctl("web").stdout)
             with concurrent.futures.ThreadPoolExecutor(3) as pool:
