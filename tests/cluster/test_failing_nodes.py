@@ -124,8 +124,8 @@ def test_requests_that_wait_for_a_silent_node_go_elsewhere(m):
 def test_a_slow_repair_of_the_firewall_is_no_failure_of_the_node(m):
     def log(node, daemon):
         return node.sh(f"journalctl -o cat -u orca-{daemon} --since @{since}")
-    # After an earlier test's partition, TCP still delivers what the agent sent on its abandoned connections, and the master logs their end.
-    wait_for(lambda: not m.n2.sh("ss -Htn dport 6881 | awk '$3 > 0'"), 60, every=0.2, message="the masters have received all that n2 sent")
+    # After an earlier test's partition, TCP still delivers what the agent sent on its abandoned connections. A late hello replaces the live connection.
+    wait_for(lambda: {line.split()[2] for line in m.n2.sh("ss -Htn dport 6881").splitlines()} == {"0"}, 60, every=0.2, message="n2's send queues are empty")
     since = int(time.time()) + 2
     m.n2.write("/usr/local/sbin/nft", '#!/bin/sh\nsleep 1.2\nexec /usr/sbin/nft "$@"\n')
     m.n2.sh("sleep 2 && chmod 755 /usr/local/sbin/nft && /usr/sbin/nft flush chain ip $(/usr/sbin/nft list tables | grep -o -m 1 'orca-[^-]*$') forward")

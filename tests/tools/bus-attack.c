@@ -491,7 +491,7 @@ static void attack_status(const char *instance) {
         PB_SET(&s, since_ms, INT64_MIN);
         PB_SET(&s, started_ms, INT64_MAX);
         if (n == 0 && epoch == 0)
-          be_the_agent(); /* the real one comes back all the time */
+          be_the_agent();
         if (p != 3 || n == 1)
           send_status(&s);
         listen_for(at.socket, 0);

@@ -94,7 +94,7 @@ def attack(c, role, server, what, *args, timeout=60):
 
 
 def impersonate(c, role, what, *args):
-    """Stops the real daemon meanwhile. Otherwise it reconnects with the same key, and the API server closes our connection."""
+    """Pauses the real daemon during the attack. Otherwise it reconnects with the same key, and the API server closes our connection."""
     real = c.kill(role, signal.SIGSTOP)
     try:
         return attack(c, role, "apiserver", what, *args)
