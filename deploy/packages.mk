@@ -65,7 +65,7 @@ deb:
 	@deploy/debian/build $(DEBDIR)/stage $(DEBDIR) $(VERSION) $(DEB_REVISION) $(CROSS) $(if $(CROSS),$(B)/bin)
 	@rm -rf $(DEBDIR)/stage
 
-# Cross builds use Clang 22: Debian 12's cross GCC lacks C23, and Clang 19 has to zero all local variables (see HARDEN).
+# Cross builds use Clang 22: Debian 12's cross GCC lacks C23, and Clang 19 may leave a union partly uninitialized unless it zeroes all locals.
 CROSS_CC = CC='clang-22 --target=$(TRIPLET) --sysroot=$(abspath $(BUILT))/sysroot' STRIP=$(TRIPLET)-strip
 cross:
 	@deploy/release/sysroot $(CROSS) $(BUILT)/sysroot
@@ -89,7 +89,7 @@ apt-repo: publishable
 	@deploy/release/apt-repo $(REPO) '$(URL)' '$(CHANNEL)' '$(KEY)' $(DEBDIR)/*.deb
 
 # The repository and all other downloads, added to RELEASE: make release URL=https://packages.example.com [CHANNEL=stable] [KEY=FINGERPRINT].
-# The stable channel requires `make test-release` on this tree, or UNTESTED=1.
+# The stable channel requires that `make test-release` has passed with the checked-out files, or UNTESTED=1.
 # ARCH=amd64 or ARCH=arm64 builds only that architecture.
 # SINCE=VERSION lists only the changes after that commit, or after a version that ends in a commit hash.
 RELEASE ?= $(B)/release

@@ -124,7 +124,8 @@ def test_requests_that_wait_for_a_silent_node_go_elsewhere(m):
 def test_a_slow_repair_of_the_firewall_is_no_failure_of_the_node(m):
     def log(node, daemon):
         return node.sh(f"journalctl -o cat -u orca-{daemon} --since @{since}")
-    # After an earlier test's partition, TCP still delivers what the agent sent on its abandoned connections. A late hello replaces the live connection.
+    # After an earlier test's partition, TCP retransmits messages on the agent's closed connections.
+    # A delayed AgentHello makes the API server close the current connection, which would fail this test.
     wait_for(lambda: {line.split()[2] for line in m.n2.sh("ss -Htn dport 6881").splitlines()} == {"0"}, 60, every=0.2, message="n2's send queues are empty")
     since = int(time.time()) + 2
     m.n2.write("/usr/local/sbin/nft", '#!/bin/sh\nsleep 1.2\nexec /usr/sbin/nft "$@"\n')

@@ -34,7 +34,7 @@ def make_image():
 
 
 def parse_drive_line(line):
-    """Call this on the test's thread. It raises AssertionError, because wait_for() ignores JSON errors."""
+    """Raises AssertionError, because wait_for() ignores JSON errors. Call it on the test's thread."""
     try:
         return json.loads(line)
     except json.JSONDecodeError as error:

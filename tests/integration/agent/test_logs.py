@@ -170,7 +170,7 @@ def test_instances_that_come_join_and_those_that_go_leave_with_their_last_words(
 
 @pytest.fixture
 def rotating(monkeypatch):
-    # AddressSanitizer's fake stacks fill as a daemon works. At their default size, they add about 7 MB to the growth that these tests limit.
+    # These tests limit a daemon's memory growth. ASan's use-after-return detection adds about 7 MB to it, unless its buffers are smaller.
     monkeypatch.setenv("ASAN_OPTIONS", os.environ.get("ASAN_OPTIONS", "") + ":max_uar_stack_size_log=17")
 
     with Cluster(start=False) as c:
