@@ -38,9 +38,20 @@ class Shop:
             wait_for(lambda client=client: who_answers(client.socket(), address or self.db, timeout=0.3) == self.members[node].hostname, 60,
                      message=f"the role leads {client.hostname} to {node}")
 
+    def demote_all(self):
+        for member in self.members.values():
+            member.set("primary", False)
+
+        wait_for(lambda: not self.holders("db"), 60, every=0.1)
+        for client in self.clients.values():
+            wait_for(lambda client=client: who_answers(client.socket(), self.db) == "", 60, message=f"{client.hostname} is refused")
+        wait_for(lambda: who_answers(self.proxy.socket(), "127.0.0.1", NODE_PORT) == "", 60, message="the node port has no endpoint")
+
     def promote(self, node):
-        for name, member in self.members.items():
-            member.set("primary", name == node)
+        # While a route has two holders, one response from the new holder does not show that the previous one is gone.
+        self.demote_all()
+
+        self.members[node].set("primary")
         wait_for(lambda: self.holders("db") == [node], 60, every=0.1)
         self.wait_for(node)
         wait_for(lambda: who_answers(self.proxy.socket(), "127.0.0.1", NODE_PORT) == self.members[node].hostname)
