@@ -213,7 +213,12 @@ def test_encrypted_between_nodes(network):
     n2.sh("nft 'table ip watch { chain seen { type filter hook prerouting priority -400; iifname eth0 udp dport 6885 counter comment \"plain\"; "
           "iifname eth0 udp dport 6886 counter comment \"tunnel\"; }; }'")
     turn_on(n1=before, n2=other)
-    wait_for(lambda: n2.sh(f"wg show orcawg-{CLUSTER[:8]} peers", check=False) == before, 15, message="n2 has the device")
+    try:
+        wait_for(lambda: n2.sh(f"wg show orcawg-{CLUSTER[:8]} peers", check=False) == before, 15, message="n2 has the device")
+    except AssertionError as error:
+        error.add_note(n2.sh("wg show 2>&1; ls -l /dev/net/tun; journalctl -o short-precise -n 80 -u orca-agent -u 'orca-wireguard.*'", check=False))
+        raise
+
     wait_for(lambda: answers(n1, "shop/web.1", target), 15, message="containers reach each other through the tunnel")
     earlier = counted(n2)
     assert reached(network) == WITHIN_PROJECTS
