@@ -48,7 +48,7 @@ class Shop:
         wait_for(lambda: who_answers(self.proxy.socket(), "127.0.0.1", NODE_PORT) == "", 60, message="the node port has no endpoint")
 
     def promote(self, node):
-        # While a route has two holders, one response from the new holder does not show that the previous one is gone.
+        # Demote first: otherwise a node with an outdated route can still send a new connection to the old primary.
         self.demote_all()
 
         self.members[node].set("primary")
