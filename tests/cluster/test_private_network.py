@@ -196,7 +196,7 @@ def test_a_service_with_egress_reaches_only_what_it_names(network):
 
 
 @pytest.mark.long
-def test_encrypted_between_nodes(network):
+def test_encrypted_between_nodes(network, request):
     """By the kernel's WireGuard, or by wireguard-go; the nodes' keys change without a restart."""
     n1, n2 = network
     target = n2.running("shop/web.2")
@@ -206,17 +206,24 @@ def test_encrypted_between_nodes(network):
     def key_of(node, but=""):
         return node.wait(lambda kind, v: kind == "node" and v["wireguard_key"] not in ("", but) and v["wireguard_key"], "a key")
 
-    def turn_on(**keys):
+    def set_keys(**keys):
+        """Enables WireGuard with these public keys, or disables it if there are none."""
         for n in network:
             n.send(*overlay(network), *(word for name, key in keys.items() for word in ("key", name, key)))
+
+    def turn_off():
+        set_keys()
+        wait_for(lambda: whole(n1, 2) and answers(n1, "shop/web.1", target), 5, message="without encryption again")
+
+    request.addfinalizer(turn_off)  # Later tests share these nodes, so a failure must not leave encryption on.
     before, other = key_of(n1), key_of(n2)
     n2.sh("nft 'table ip watch { chain seen { type filter hook prerouting priority -400; iifname eth0 udp dport 6885 counter comment \"plain\"; "
           "iifname eth0 udp dport 6886 counter comment \"tunnel\"; }; }'")
-    turn_on(n1=before, n2=other)
+    set_keys(n1=before, n2=other)
     try:
         wait_for(lambda: n2.sh(f"wg show orcawg-{CLUSTER[:8]} peers", check=False) == before, 15, message="n2 has the device")
     except AssertionError as error:
-        error.add_note(n2.sh("wg show 2>&1; ls -l /dev/net/tun; journalctl -o short-precise -n 80 -u orca-agent -u 'orca-wireguard.*'", check=False))
+        error.add_note(n2.sh("exec 2>&1; wg show; ls -l /dev/net/tun; journalctl -o short-precise -n 80 -u orca-agent -u 'orca-wireguard.*'", check=False))
         raise
 
     wait_for(lambda: answers(n1, "shop/web.1", target), 15, message="containers reach each other through the tunnel")
@@ -230,13 +237,11 @@ def test_encrypted_between_nodes(network):
     assert now["tunnel"] > earlier["tunnel"] and now["plain"] == earlier["plain"]
     n1.sh("touch -d '40 days ago' /var/lib/orca/agent/wireguard.key")
     after = key_of(n1, but=before)
-    turn_on(n1=after, n2=other)
+    set_keys(n1=after, n2=other)
     wait_for(lambda: n2.sh(f"wg show orcawg-{CLUSTER[:8]} peers") == after, 5, message="n2 knows the new key")
     wait_for(lambda: answers(n1, "shop/web.1", target), 15, message="the tunnel works with the new key")
-    for n in network:
-        n.send(*overlay(network))
     n2.sh("nft delete table ip watch")
-    wait_for(lambda: whole(n1, 2) and answers(n1, "shop/web.1", target), 5, message="without encryption again")
+    turn_off()
 
 
 def whole(node, other):
