@@ -42,9 +42,9 @@ class Shop:
         for member in self.members.values():
             member.set("primary", False)
 
-        wait_for(lambda: not self.holders("db"), 60, every=0.1)
+        wait_for(lambda: not self.holders("db"), 60, every=0.1, message="no member has the role")
         for client in self.clients.values():
-            wait_for(lambda client=client: who_answers(client.socket(), self.db) == "", 60, message=f"{client.hostname} is refused")
+            wait_for(lambda client=client: who_answers(client.socket(), self.db) == "", 60, message=f"connections from {client.hostname} are refused")
         wait_for(lambda: who_answers(self.proxy.socket(), "127.0.0.1", NODE_PORT) == "", 60, message="the node port has no endpoint")
 
     def promote(self, node):
