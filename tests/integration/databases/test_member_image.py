@@ -290,12 +290,13 @@ def test_a_backup_restores_if_patroni_rewrote_the_configuration_during_it(cluste
 
 
 @pytest.fixture
-def members(image, archive):
-    """Three containers, without orca. The primary keeps little WAL for the others."""
+def members(image, archive, request):
+    """Three containers, without orca. The primary keeps little WAL for the others, unless the test passes its own parameters."""
+    parameters = getattr(request, "param", "max_slot_wal_keep_size = 32MB\nwal_keep_size = 16MB")
     network = f"orca-test-members-{os.getpid()}"
     names = [f"{network}-{number}" for number in (1, 2, 3)]
     variables = ["POSTGRES_MEMBERS=3", "POSTGRES_PASSWORD=password", "POSTGRES_MEMBER_KEY=key", "PGBACKREST_STANZA=db", "PGBACKREST_REPO1_PATH=/archive",
-                 "POSTGRES_PARAMETERS=max_slot_wal_keep_size = 32MB\nwal_keep_size = 16MB"]
+                 f"POSTGRES_PARAMETERS={parameters}"]
     docker("network", "create", network)
     try:
         for number, name in enumerate(names, 1):
@@ -331,6 +332,46 @@ def test_a_replica_catches_up_from_the_archive(members):
     assert query("select count(*) from orders", members[2]) == "10"
     assert query("select active, wal_status from pg_replication_slots where slot_name = 'db_3'") == "t|reserved"
     wait_for(lambda: "catch-up" not in docker("exec", members[2], "ls", "/tmp/orca-postgres"), every=1, message="a failover does not read the archive")
+
+
+# The long archive_timeout ensures that the primary crashes in the middle of a segment.
+@pytest.mark.parametrize("members", ["wal_keep_size = 256MB\narchive_timeout = 1h"], ids=["retained"], indirect=True)
+def test_a_segment_from_before_a_failover_does_not_block_archiving(members):
+    def query(member, statement):
+        return docker("exec", member, "psql", "-XqAtc", statement, check=False)
+
+    def primary():
+        return next((member for member in members if query(member, "select pg_is_in_recovery()") == "f"), None)
+
+    def is_well():
+        status = json.loads(docker("exec", members[0], "orca-postgres", "status", check=False))
+        return all(one["ready"] for one in status["members"]) and status["archive"]["backups"] and not status["archive"]["problem"]
+
+    # The crashed primary archives its version of the last segment when it returns. The replica keeps a different version.
+    wait_for(is_well, 300, every=3)
+    crashed = primary()
+    query(crashed, "create table orders as select 7")
+    docker("kill", crashed)
+    successor = wait_for(primary, 120, every=2)
+    docker("start", crashed)
+    wait_for(is_well, 200, every=3)
+
+    replica = next(member for member in members if member not in (crashed, successor))
+    docker("exec", successor, "orca-postgres", "switchover", f"db-{replica[-1]}")
+    wait_for(lambda: primary() == replica and is_well(), 200, every=3)
+
+    # Patroni deletes these files after a crash. PostgreSQL then archives each segment again before it recycles it.
+    docker("exec", replica, "sh", "-c", "rm $PGDATA/pg_wal/archive_status/*.done")
+    for _ in range(20):
+        query(replica, "select txid_current(), pg_switch_wal()")
+
+    old_segments = "checkpoint; select count(*) from pg_ls_waldir() where name like '00000001%'"
+    wait_for(lambda: query(replica, old_segments) == "0", 120, every=3, message="the first timeline's segments are recycled")
+    logs = subprocess.run(["docker", "logs", replica], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=30, check=True).stdout
+    assert "keeping the archived version of 00000001" in logs
+
+    wait_for(is_well, 120, every=3)
+    docker("exec", replica, "orca-postgres", "prove")
 
 
 def test_three_members_keep_their_lock_while_an_import_is_undone(members):

@@ -20,7 +20,7 @@ ONLY_COPY = VOLUME / "only-copy"  # the snapshot has no other member's data
 FROM_BACKUP = VOLUME / "from-backup"  # orca has restored this member's backup
 WAL = DATA / "pg_wal"
 ARCHIVE_STATUS = WAL / "archive_status"
-DUPLICATE_ERROR = "[045]"  # pgBackRest has a different file with this name
+DUPLICATE_ERROR = f"[{archive.DUPLICATE_EXIT_CODE:03}]"  # as pgBackRest prints it
 
 
 def accept_request() -> None:

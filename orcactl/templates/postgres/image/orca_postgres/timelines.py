@@ -39,6 +39,13 @@ def parse_history(text: str) -> History:
     return History(forks)
 
 
+def is_abandoned(segment: str, size: int, timeline: int, history: History) -> bool:
+    """Whether `timeline` branched off before the end of an earlier timeline's segment, so that a recovery along it does not need the file."""
+    segment_timeline = int(segment[:8], 16)
+    end = (int(segment[8:16], 16) << 32) + (int(segment[16:24], 16) + 1) * size
+    return segment_timeline < timeline and history.forks.get(segment_timeline, 0) < end
+
+
 def mark_as_rollback(history: str, now: datetime.datetime) -> str:
     if parse_history(history).rollback_time:
         return history
