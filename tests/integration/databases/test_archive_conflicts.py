@@ -1,4 +1,4 @@
-"""Which checksum conflicts in the archive a PostgreSQL member ignores. test_member_image.py causes one with the real pgBackRest."""
+"""Which checksum conflicts in the archive a PostgreSQL member ignores. test_member_image.py causes conflicts with the real pgBackRest."""
 import subprocess
 import sys
 
@@ -17,7 +17,7 @@ def push(monkeypatch, folder, name, exit_code):
     with (folder / name).open("wb") as segment:
         segment.truncate(16 << 20)
 
-    monkeypatch.setattr(archive.subprocess, "run", lambda argv, **_: subprocess.CompletedProcess(argv, exit_code, ""))
+    monkeypatch.setattr(archive.subprocess, "run", lambda argv, **_: subprocess.CompletedProcess(argv, exit_code, ""))  # pg_waldump finds no switch record
     return archive.push(str(folder / name))
 
 

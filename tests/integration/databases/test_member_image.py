@@ -310,15 +310,19 @@ def members(image, archive, request):
         docker("network", "rm", network)
 
 
+def wait_for_members(members, seconds):
+    def are_ready():
+        status = json.loads(docker("exec", members[0], "orca-postgres", "status", check=False))
+        return all(one["ready"] for one in status["members"]) and status["archive"]["backups"]
+
+    wait_for(are_ready, seconds, every=3, message="all members are ready, and the archive has a backup")
+
+
 def test_a_replica_catches_up_from_the_archive(members):
     def query(statement, member=members[0]):
         return docker("exec", member, "psql", "-XqAtc", statement)
 
-    def is_well():
-        status = json.loads(docker("exec", members[0], "orca-postgres", "status", check=False))
-        return all(one["ready"] for one in status["members"]) and status["archive"]["backups"]
-
-    wait_for(is_well, 300, every=3)
+    wait_for_members(members, 300)
     docker("stop", members[2])
     needed = query("create table orders (id int); select pg_walfile_name(pg_current_wal_lsn())")
     for number in range(10):
@@ -328,7 +332,7 @@ def test_a_replica_catches_up_from_the_archive(members):
     wait_for(lambda: query(f"checkpoint; select count(*) from pg_ls_waldir() where name = '{needed}'") == "0", 60, every=2)
 
     docker("start", members[2])
-    wait_for(is_well, 150, every=3, message="the replica streams again")
+    wait_for_members(members, 150)
     assert query("select count(*) from orders", members[2]) == "10"
     assert query("select active, wal_status from pg_replication_slots where slot_name = 'db_3'") == "t|reserved"
     wait_for(lambda: "catch-up" not in docker("exec", members[2], "ls", "/tmp/orca-postgres"), every=1, message="a failover does not read the archive")
@@ -337,28 +341,28 @@ def test_a_replica_catches_up_from_the_archive(members):
 # The long archive_timeout ensures that the primary crashes in the middle of a segment.
 @pytest.mark.parametrize("members", ["wal_keep_size = 256MB\narchive_timeout = 1h"], ids=["retained"], indirect=True)
 def test_a_segment_from_before_a_failover_does_not_block_archiving(members):
-    def query(member, statement):
-        return docker("exec", member, "psql", "-XqAtc", statement, check=False)
+    def query(member, statement, check=True):
+        return docker("exec", member, "psql", "-XqAtc", statement, check=check)
 
     def primary():
-        return next((member for member in members if query(member, "select pg_is_in_recovery()") == "f"), None)
+        return next((member for member in members if query(member, "select pg_is_in_recovery()", check=False) == "f"), None)
 
-    def is_well():
-        status = json.loads(docker("exec", members[0], "orca-postgres", "status", check=False))
-        return all(one["ready"] for one in status["members"]) and status["archive"]["backups"] and not status["archive"]["problem"]
+    def has_backup_of_current_timeline(member):
+        backups = json.loads(docker("exec", member, "pgbackrest", "info", "--output=json"))[0]["backup"]
+        return backups[-1]["archive"]["stop"][:8] == query(member, "select pg_walfile_name(pg_current_wal_lsn())")[:8]
 
     # The crashed primary archives its version of the last segment when it returns. The replica keeps a different version.
-    wait_for(is_well, 300, every=3)
+    wait_for_members(members, 300)
     crashed = primary()
     query(crashed, "create table orders as select 7")
     docker("kill", crashed)
     successor = wait_for(primary, 120, every=2)
     docker("start", crashed)
-    wait_for(is_well, 200, every=3)
+    wait_for_members(members, 200)
 
     replica = next(member for member in members if member not in (crashed, successor))
     docker("exec", successor, "orca-postgres", "switchover", f"db-{replica[-1]}")
-    wait_for(lambda: primary() == replica and is_well(), 200, every=3)
+    wait_for(lambda: primary() == replica and has_backup_of_current_timeline(replica), 200, every=3)
 
     # Patroni deletes these files after a crash. PostgreSQL then archives each segment again before it recycles it.
     docker("exec", replica, "sh", "-c", "rm $PGDATA/pg_wal/archive_status/*.done")
@@ -368,10 +372,30 @@ def test_a_segment_from_before_a_failover_does_not_block_archiving(members):
     old_segments = "checkpoint; select count(*) from pg_ls_waldir() where name like '00000001%'"
     wait_for(lambda: query(replica, old_segments) == "0", 120, every=3, message="the first timeline's segments are recycled")
     logs = subprocess.run(["docker", "logs", replica], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=30, check=True).stdout
-    assert "keeping the archived version of 00000001" in logs
-
-    wait_for(is_well, 120, every=3)
+    assert re.search("ignoring the archive conflict for 00000001.*: the current timeline does not need", logs)
     docker("exec", replica, "orca-postgres", "prove")
+
+
+@pytest.mark.parametrize("members", ["archive_timeout = 1h"], ids=["one-segment"], indirect=True)
+def test_only_the_padding_of_a_needed_segment_may_differ_from_the_archive(members):
+    def push_changed_copy(offset):
+        script = (f"cp $PGDATA/pg_wal/{segment} /tmp && printf XXXX | dd of=/tmp/{segment} bs=1 seek={offset} conv=notrunc status=none && "
+                  f"orca-postgres pgbackrest-push /tmp/{segment}")
+        command = ["docker", "exec", "--env=PGBACKREST_ARCHIVE_ASYNC=n", members[0], "sh", "-c", script]
+        return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+
+    wait_for_members(members, 300)
+    switch = docker("exec", members[0], "psql", "-XqAtc", "create table orders as select 7; select * from pg_walfile_name_offset(pg_switch_wal())")
+    segment, end_of_switch = switch.split("|")
+    docker("exec", members[0], "orca-postgres", "flush")
+
+    padded = push_changed_copy(end_of_switch)
+    assert padded.returncode == 0 and "the local file has the same records" in padded.stderr, padded.stderr
+
+    # Bytes 20 to 23 of the page header are unused, so the switch record stays readable after a change there.
+    for offset in (20, int(end_of_switch) // 2, int(end_of_switch) - 12):
+        damaged = push_changed_copy(offset)
+        assert damaged.returncode == 45, f"offset {offset}: {damaged.stderr}"
 
 
 def test_three_members_keep_their_lock_while_an_import_is_undone(members):

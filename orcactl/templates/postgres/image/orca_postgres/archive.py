@@ -10,7 +10,7 @@ import sys
 import time
 from typing import Any, Optional
 
-from . import timelines
+from . import conflicts
 from .guards import Peers
 from .settings import DATA, RUN, VOLUME, Failure
 from .tools import run, say, sql, write
@@ -20,7 +20,6 @@ MARKER = VOLUME / "archive-marker"
 FULL_BACKUP_EVERY = 7 * 86400  # seconds
 LISTING_LASTS = 1800  # seconds
 WAL_WAITS_AT_MOST = 60  # seconds
-DUPLICATE_EXIT_CODE = 45  # pgBackRest has a different file with this name
 PLACE = ("STANZA", "REPO1_TYPE", "REPO1_PATH", "REPO1_S3_ENDPOINT", "REPO1_S3_BUCKET")
 
 
@@ -33,27 +32,19 @@ def parameters() -> dict[str, str]:
     return {"archive_mode": "on", "archive_command": command, "archive_timeout": "60s"} if is_wanted() else {"archive_mode": "off"}
 
 
-def _is_abandoned(segment: pathlib.Path) -> bool:
-    newest = max(segment.parent.glob("*.history"), default=None)
-    if not newest:
-        return False
-
-    return timelines.is_abandoned(segment.name, segment.stat().st_size, int(newest.stem, 16), timelines.parse_history(newest.read_text()))
-
-
 def push(path: str) -> int:
     """PostgreSQL's archive_command. Beyond archive-push-queue-max, pgBackRest drops WAL and reports success."""
     done = subprocess.run(["pgbackrest", "archive-push", path], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-
-    # After a failover, members have different versions of the old timeline's last segment. PostgreSQL would retry this one forever.
-    segment = pathlib.Path(path)
-    if done.returncode == DUPLICATE_EXIT_CODE and _is_abandoned(segment):
-        say(f"keeping the archived version of {segment.name}: the local file differs, and the current timeline does not need it")
-        return 0
-
     sys.stderr.write(done.stdout)
     if "dropped WAL file" in done.stdout:
         write(GAP, path)
+
+    # PostgreSQL retries a rejected segment forever, so a harmless conflict counts as success.
+    segment = pathlib.Path(path)
+    if done.returncode == conflicts.EXIT_CODE and (reason := conflicts.why_harmless(segment)):
+        say(f"ignoring the archive conflict for {segment.name}: {reason}")
+        return 0
+
     return done.returncode
 
 

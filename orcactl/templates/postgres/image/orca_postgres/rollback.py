@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import tempfile
 
-from . import archive, recovery, timelines
+from . import archive, conflicts, recovery, timelines
 from .settings import DATA, VOLUME, Failure
 from .tools import run, sql, sync_folder, write
 
@@ -20,7 +20,7 @@ ONLY_COPY = VOLUME / "only-copy"  # the snapshot has no other member's data
 FROM_BACKUP = VOLUME / "from-backup"  # orca has restored this member's backup
 WAL = DATA / "pg_wal"
 ARCHIVE_STATUS = WAL / "archive_status"
-DUPLICATE_ERROR = f"[{archive.DUPLICATE_EXIT_CODE:03}]"  # as pgBackRest prints it
+DUPLICATE_ERROR = f"[{conflicts.EXIT_CODE:03}]"  # pgBackRest has a different file with this name
 
 
 def accept_request() -> None:
