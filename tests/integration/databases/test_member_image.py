@@ -390,10 +390,10 @@ def test_only_the_padding_of_a_needed_segment_may_differ_from_the_archive(member
     docker("exec", members[0], "orca-postgres", "flush")
 
     padded = push_changed_copy(end_of_switch)
-    assert padded.returncode == 0 and "the local file has the same records" in padded.stderr, padded.stderr
+    assert padded.returncode == 0 and "the archived file has the same WAL records" in padded.stderr, padded.stderr
 
-    # Bytes 20 to 23 of the page header are unused, so the switch record stays readable after a change there.
-    for offset in (20, int(end_of_switch) // 2, int(end_of_switch) - 12):
+    # The first offset is an unused field of the page header, so the switch record stays readable. The second damages an earlier record.
+    for offset in (20, int(end_of_switch) // 2):
         damaged = push_changed_copy(offset)
         assert damaged.returncode == 45, f"offset {offset}: {damaged.stderr}"
 

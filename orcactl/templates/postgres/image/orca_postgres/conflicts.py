@@ -3,13 +3,15 @@
 After a failover, the new primary can push a segment that it received as a replica, and that the old primary also archived."""
 import pathlib
 import re
+import subprocess
 import tempfile
 from typing import Optional
 
 from . import timelines
-from .tools import attempt, run
+from .tools import run
 
 EXIT_CODE = 45  # pgBackRest's ArchiveDuplicateError
+SWITCH_RECORD = re.compile(r"(?m)^rmgr: XLOG +len \(rec/tot\): +\d+/ *\d+, tx: +\d+, lsn: ([0-9A-F]+/[0-9A-F]+), prev \S+ desc: SWITCH")
 
 
 def _is_abandoned(segment: pathlib.Path) -> bool:
@@ -21,9 +23,10 @@ def _is_abandoned(segment: pathlib.Path) -> bool:
 
 
 def _wal_before_switch(segment: pathlib.Path) -> Optional[bytes]:
-    """Returns None unless the segment ends with a valid switch record."""
-    dump = attempt("pg_waldump", "--rmgr=XLOG", str(segment))  # it also exits with 1 at the normal end of the WAL
-    switch = re.search(r"(?m)^rmgr: XLOG .*? lsn: ([0-9A-F]+/[0-9A-F]+), prev \S+ desc: SWITCH", dump.stdout)
+    """Returns the bytes before the segment's switch record, or None if it has no valid one."""
+    # The exit code is not checked, because pg_waldump also exits with 1 at the normal end of the WAL.
+    dump = subprocess.run(["pg_waldump", "--rmgr=XLOG", str(segment)], capture_output=True, text=True, errors="replace", timeout=60, check=False)
+    switch = SWITCH_RECORD.search(dump.stdout)
     if not switch:
         return None
 
@@ -44,9 +47,9 @@ def _differs_only_in_padding(segment: pathlib.Path) -> bool:
 
 
 def why_harmless(segment: pathlib.Path) -> str:
-    """Returns "" if a recovery may need WAL that only the local file has."""
+    """Returns why the conflict can be ignored, or "" if a recovery may need WAL that only the local file has."""
     if _is_abandoned(segment):
         return "the current timeline does not need this segment"
     if _differs_only_in_padding(segment):
-        return "the local file has the same records"
+        return "the archived file has the same WAL records"
     return ""
