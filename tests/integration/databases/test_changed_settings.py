@@ -76,6 +76,7 @@ def test_an_append_only_file_that_the_next_start_ignores_does_not_suffice(cluste
 
 
 @pytest.mark.long
+@pytest.mark.timeout(900)  # On a new machine, this includes building the image.
 @pytest.mark.parametrize("engine", ["postgres", "mariadb", "mongodb"])
 def test_a_password_that_was_rotated_since_is_reported(cluster, engine):
     _, backup = backed_up(cluster, engine)
