@@ -364,7 +364,7 @@ def test_a_segment_from_before_a_failover_does_not_block_archiving(members):
     docker("exec", successor, "orca-postgres", "switchover", f"db-{replica[-1]}")
     wait_for(lambda: primary() == replica and has_backup_of_current_timeline(replica), 200, every=3)
 
-    # Patroni deletes these files after a crash. PostgreSQL then archives each segment again before it recycles it.
+    # Patroni deletes the archive status files after a crash, so PostgreSQL archives each segment again before recycling it.
     docker("exec", replica, "sh", "-c", "rm $PGDATA/pg_wal/archive_status/*.done")
     for _ in range(20):
         query(replica, "select txid_current(), pg_switch_wal()")
@@ -392,7 +392,7 @@ def test_only_the_padding_of_a_needed_segment_may_differ_from_the_archive(member
     padded = push_changed_copy(end_of_switch)
     assert padded.returncode == 0 and "the archived file has the same WAL records" in padded.stderr, padded.stderr
 
-    # The first offset is an unused field of the page header, so the switch record stays readable. The second damages an earlier record.
+    # Offset 20 changes unused bytes of the WAL page header, so pg_waldump still finds the switch record. The other offset corrupts a record.
     for offset in (20, int(end_of_switch) // 2):
         damaged = push_changed_copy(offset)
         assert damaged.returncode == 45, f"offset {offset}: {damaged.stderr}"
