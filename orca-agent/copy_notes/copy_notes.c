@@ -159,11 +159,19 @@ void copy_notes_delete(struct copy_notes *notes, const char *copy) {
 
 /* ---- the masters' orders ---- */
 
+/* A restored state lacks the activations since it was saved. A note from the future does not count, because a master's clock was ahead. */
+static bool has_later_activation(const json_t *stored, int64_t activated_ms, int64_t now_ms) {
+  int64_t stored_ms = json_int(stored, "ms");
+  return json_flag(stored, "activated") && stored_ms > activated_ms && stored_ms <= now_ms;
+}
+
 /* The source is not compared, because the masters send the volume's present node, which a move changes. */
 static void follow_note(struct copy_notes *notes, const char *copy, const Model__CopyNote *note) {
   const json_t *stored = json_object_get(notes->by_copy, copy);
   bool is_same_kind = json_flag(stored, "complete") == (bool)note->complete && json_flag(stored, "activated") == (bool)note->activated;
   if (stored && is_same_kind && json_int(stored, "ms") == note->ms)
+    return;
+  if (note->activated && has_later_activation(stored, note->ms, loop_wall(notes->agent->loop) / NS_PER_MS))
     return;
 
   set_note(notes, copy,

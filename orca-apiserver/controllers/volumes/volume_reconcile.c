@@ -181,10 +181,8 @@ static void check_current(struct round *r, const Model__VolumeRecord *cached) {
   int has = removed ? 0 : cached->storage == STORAGE(HOST_PATH) ? -1 : node_has(r->cache, cached, current);
   /* lose() compares this text with the stored reason, so it must not change between releases. */
   snprintf(reason, sizeof reason, removed ? "its node %s was removed" : "node %s no longer has it", current->node);
-  if (has == 1 && current->unseen && !node_is_gone(r->cache, current->node)) { /* it has returned before anything replaced it */
-    Model__VolumeCopy *seen = PB_BORROW(volume_current(volume_edit_record(r->edit, cached)));
-    seen->has_unseen = seen->unseen = false;
-  }
+  if (has == 1 && current->unseen && !node_is_gone(r->cache, current->node))
+    volume_record_return(r->cache, volume_edit_record(r->edit, cached));
 
   if (removed || (in_docker && has == 0)) {
     lose(r, cached, reason);

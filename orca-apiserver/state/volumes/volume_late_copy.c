@@ -7,6 +7,8 @@
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
 
+#define EMPTY_DATA_MS 1 /* older than any data; 0 would mean that nothing was chosen */
+
 /* A copy with its last activation or complete sync. */
 struct dated_copy {
   const Model__VolumeCopy *copy; /* NULL: there is no such evidence */
@@ -26,7 +28,8 @@ static bool is_after_chosen_data(const Model__VolumeRecovery *recovery, int64_t 
 /* Returns whether the restored state shows that the copy was still active after the time of the chosen data. It was then the source of a move or
  * failover. has_data_after_backup() applies this rule to the copies that are reachable during the hold. */
 static bool was_active_after_chosen_data(const Model__VolumeRecovery *recovery, const Model__VolumeCopy *copy) {
-  return copy->doubt == MODEL__COPY_DOUBT__DOUBT_NONE && !copy_is_placeholder(copy) && is_after_chosen_data(recovery, copy->since_ms);
+  bool is_dated = copy->doubt == MODEL__COPY_DOUBT__DOUBT_NONE || copy->doubt == MODEL__COPY_DOUBT__DOUBT_REACTIVATED;
+  return is_dated && !copy_is_placeholder(copy) && is_after_chosen_data(recovery, copy->since_ms);
 }
 
 static struct dated_copy date_old_copy(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
@@ -185,7 +188,7 @@ static int64_t chosen_data_ms(const Model__VolumeRecord *record, struct dated_co
   return MAX(volume_copy(record, operation->copy)->since_ms, dated.ms);
 }
 
-void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecord *record) {
+void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecord *record, bool is_reset) {
   Model__VolumeRecovery *recovery = record->recovery;
   if (!recovery)
     return;
@@ -193,10 +196,26 @@ void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecor
   const Model__VolumeCopy *copy = volume_copy(record, record->operation->copy);
   assert(copy);
   struct dated_copy dated = date_old_copy(cache, record, copy);
-  PB_SET(recovery, chosen_ms, chosen_data_ms(record, dated));
+  PB_SET(recovery, chosen_ms, is_reset ? EMPTY_DATA_MS : chosen_data_ms(record, dated));
 
   if (dated.copy && dated.ms < recovery->ms)
     update_recovery(recovery, dated);
+}
+
+void volume_record_return(const struct api_cache *cache, Model__VolumeRecord *record) {
+  Model__VolumeCopy *current = PB_BORROW(volume_current(record));
+  assert(current);
+  current->has_unseen = current->unseen = false;
+
+  Model__VolumeRecovery *recovery = record->recovery;
+  const Model__FoundCopy *found = node_found_copy(cache, current->node, current->name);
+  const Model__CopyNote *note = found ? found->note : NULL;
+  if (!recovery || !note || !note->activated || note->ms <= current->since_ms || note->ms >= recovery->ms)
+    return;
+
+  /* The copy was activated again after the state was saved, so it has replaced the copies that were active in between. */
+  PB_SET(current, since_ms, note->ms);
+  update_recovery(recovery, (struct dated_copy){current, found, note->ms, NULL});
 }
 
 void volume_dismiss_late_copies(const struct api_cache *cache, Model__VolumeRecord *record, int64_t decided_ms) {

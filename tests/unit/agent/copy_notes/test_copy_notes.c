@@ -77,6 +77,13 @@ static void send_sync(struct rig *rig, const char *source, int64_t ms, bool comp
   copy_notes_follow(rig->notes, orders);
 }
 
+static void send_activation(struct rig *rig, int64_t ms) {
+  AUTO_PB Node__VolumeTasks *orders = pb_new(&node__volume_tasks__descriptor);
+  add_sync(orders, COPY, "n1", ms, false);
+  PB_SET(orders->noted[0]->note, activated, true);
+  copy_notes_follow(rig->notes, orders);
+}
+
 static void expect_note(const struct rig *rig, const char *source, int64_t ms, bool complete) {
   AUTO_PB Model__CopyNote *noted = copy_notes_get(rig->notes, COPY);
   assert_non_null(noted);
@@ -96,6 +103,23 @@ static void test_a_move_does_not_change_the_source_of_an_earlier_sync(void **sta
   expect_note(*state, "n2", 1000, true);
   send_sync(*state, "n4", 2000, false);
   expect_note(*state, "n4", 2000, false);
+}
+
+static void test_an_older_activation_replaces_only_a_sync_or_a_note_from_the_future(void **state) {
+  struct rig *rig = *state;
+  send_sync(rig, "n2", 3000, true);
+  send_activation(rig, 2000);
+  expect_note(rig, "n1", 2000, false);
+
+  send_activation(rig, 1000);
+  expect_note(rig, "n1", 2000, false);
+
+  int64_t tomorrow_ms = loop_wall(rig->agent.loop) / NS_PER_MS + INT64_C(86400000);
+  send_activation(rig, tomorrow_ms);
+  expect_note(rig, "n1", tomorrow_ms, false);
+
+  send_activation(rig, 4000);
+  expect_note(rig, "n1", 4000, false);
 }
 
 static void test_only_a_task_that_may_change_the_copy_deletes_its_note(void **state) {
@@ -177,6 +201,7 @@ static void test_the_note_of_a_missing_copy_is_deleted_after_a_whole_list(void *
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(test_a_move_does_not_change_the_source_of_an_earlier_sync, setup, teardown),
+      cmocka_unit_test_setup_teardown(test_an_older_activation_replaces_only_a_sync_or_a_note_from_the_future, setup, teardown),
       cmocka_unit_test_setup_teardown(test_only_a_task_that_may_change_the_copy_deletes_its_note, setup, teardown),
       cmocka_unit_test_setup_teardown(test_a_complete_copy_is_overwritten_only_after_the_file_has_changed, setup, teardown),
       cmocka_unit_test_setup_teardown(test_a_sync_fails_while_the_file_can_be_neither_replaced_nor_deleted, setup, teardown),

@@ -164,8 +164,8 @@ static void test_a_returning_standby_is_late_only_if_it_is_newer_than_the_restor
   }
 }
 
-/* Backup 5 is restored. The restored state records that n2 took over from n1. */
-static struct world *restored_after_switch(int64_t switched_ms, bool was_restore) {
+/* The restored state records that n2 took over from n1, which had created backup 5. */
+static struct world *held_after_switch(int64_t switched_ms, bool was_restore) {
   struct world *w = held_without_copies(MODEL__COPY_ROLE__COPY_OLD, switched_ms);
   put_found_backup(w, 5, "n1");
 
@@ -173,7 +173,11 @@ static struct world *restored_after_switch(int64_t switched_ms, bool was_restore
   PB_SET(record->copies[0], since_ms, switched_ms);
   PB_SET(record, replaced_ms, was_restore ? switched_ms : 0);
   put(w, KEY_VOLUMES "shop/data", &record->base);
+  return w;
+}
 
+static struct world *restored_after_switch(int64_t switched_ms, bool was_restore) {
+  struct world *w = held_after_switch(switched_ms, was_restore);
   restore_on_n3(w, 5);
   return w;
 }
@@ -190,6 +194,73 @@ static void test_the_returning_source_of_a_move_is_late_only_if_it_is_newer_than
     struct world *w = restored_after_switch(cases[i].switched_ms, cases[i].was_restore);
 
     put_node(w, "n1", true, "-1-2-shop.data");
+    assert_int_equal(late_number(w), cases[i].late);
+    world_free(w);
+  }
+}
+
+static void test_the_returning_source_of_a_move_is_late_after_the_user_chose_an_older_backup(void **state) {
+  (void)state;
+  for (int later = 0; later < 2; later++) {
+    struct world *w = held_after_switch(T0 + (later ? 6 : 4) * DAY, false);
+    put_untracked_copy(w, "n4", "-2-3-shop.data");
+    date_after_release(w, 1);
+    assert_true(volume_awaits_choice(data(w)));
+    restore_on_n3(w, 5);
+
+    put_node(w, "n1", true, "-1-2-shop.data");
+    assert_int_equal(late_number(w), later ? 2 : 0);
+    world_free(w);
+  }
+}
+
+static void test_a_returning_copy_is_late_after_a_reset_unless_its_data_was_discarded(void **state) {
+  (void)state;
+  static const struct {
+    bool is_standby, was_restore;
+    uint32_t late;
+  } cases[] = {{false, false, 2}, {false, true, 0}, {true, false, 2}};
+
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct world *w =
+        cases[i].is_standby ? held_without_copies(MODEL__COPY_ROLE__COPY_STANDBY, T0) : held_after_switch(T0 + 4 * DAY, cases[i].was_restore);
+    date_after_release(w, 1);
+    switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, "n3", 0);
+
+    put_node(w, "n1", true, "-1-2-shop.data");
+    if (cases[i].is_standby)
+      report_sync(w, "n1", "n2", T0 + HOUR, true);
+    assert_int_equal(late_number(w), cases[i].late);
+    world_free(w);
+  }
+}
+
+static void record_return(struct world *w) {
+  struct storec_txn *txn = storec_txn_new();
+  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
+  volume_record_return(&w->api.cache, volume_edit_record(&edit, data(w)));
+  volume_edit_end(&edit);
+  commit(w, txn);
+}
+
+static void test_a_copy_is_not_late_if_the_returned_active_copy_was_activated_after_it(void **state) {
+  (void)state;
+  static const struct {
+    int64_t reactivated_ms;
+    uint32_t late;
+  } cases[] = {{T0 + 7 * DAY, 0}, {T0 + 5 * DAY, 2}, {T0 + 20 * DAY, 2} /* by a clock that was ahead */};
+
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct world *w = held_without_copies(MODEL__COPY_ROLE__COPY_OLD, T0 - DAY);
+    date_after_release(w, 1);
+
+    put_node(w, "n2", true, "shop.data");
+    report_activation(w, "n2", cases[i].reactivated_ms);
+    record_return(w);
+    assert_false(volume_current(data(w))->unseen);
+
+    put_node(w, "n1", true, "-1-2-shop.data");
+    report_activation(w, "n1", T0 + 6 * DAY);
     assert_int_equal(late_number(w), cases[i].late);
     world_free(w);
   }
@@ -545,6 +616,9 @@ int main(void) {
       cmocka_unit_test(test_a_copy_that_was_replaced_before_the_backup_is_not_late),
       cmocka_unit_test(test_a_returning_standby_is_late_only_if_it_is_newer_than_the_restored_backup),
       cmocka_unit_test(test_the_returning_source_of_a_move_is_late_only_if_it_is_newer_than_the_restored_backup),
+      cmocka_unit_test(test_the_returning_source_of_a_move_is_late_after_the_user_chose_an_older_backup),
+      cmocka_unit_test(test_a_returning_copy_is_late_after_a_reset_unless_its_data_was_discarded),
+      cmocka_unit_test(test_a_copy_is_not_late_if_the_returned_active_copy_was_activated_after_it),
       cmocka_unit_test(test_an_older_copy_is_not_late_after_a_revert_to_the_lost_copy),
       cmocka_unit_test(test_only_a_newer_copy_is_late_after_a_revert_to_the_successor_or_its_standby),
       cmocka_unit_test(test_a_revert_on_a_new_server_with_the_lost_name_does_not_hide_a_standby),
