@@ -140,6 +140,8 @@ class Soak:
         self.events, self.log = Events(self.c), Log(self.c, "steady")
         for thread in (self.events, self.log):
             thread.thread.start()
+        # A reader reconnects only after its first response, and the first round may kill the API server.
+        wait_for(lambda: self.events.lines and self.log.next, QUIET_WITHIN, message="both readers have connected")
         self.requests.promise(STEADY)
 
     def __enter__(self):
