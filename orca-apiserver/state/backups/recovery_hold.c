@@ -8,6 +8,7 @@
 #include "common/bus/pb.h"
 #include "common/cleanup.h"
 #include "orca-apiserver/state/backups/backup_state.h"
+#include "orca-apiserver/state/volumes/missing_data.h"
 #include "orca-apiserver/state/volumes/volume_adoption.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
@@ -77,7 +78,7 @@ static bool has_later_activation(const struct api_cache *cache, const Model__Vol
 /* An old copy has the data up to a move or failover. A restore, revert or reset discards it deliberately. */
 static bool has_data_after_backup(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
   const Model__CopyNote *sync = copy_last_sync(cache, copy);
-  bool is_complete = sync ? sync->complete : copy->role == ROLE(OLD) && copy->doubt == DOUBT(NONE);
+  bool is_complete = sync ? sync->complete : copy->role == ROLE(OLD) && copy_is_dated(copy);
   int64_t data_ms = sync ? sync->ms : copy->since_ms;
   if (!is_complete || data_ms <= record->replaced_ms || !volume_can_be_superseded(record))
     return false;

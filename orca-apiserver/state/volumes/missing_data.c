@@ -9,6 +9,10 @@ bool copy_is_placeholder(const Model__VolumeCopy *copy) {
   return copy && strcmp(PB_STR(copy->origin), VOLUME_ORIGIN_PLACEHOLDER) == 0;
 }
 
+bool copy_is_dated(const Model__VolumeCopy *copy) {
+  return copy->doubt == MODEL__COPY_DOUBT__DOUBT_NONE || copy->doubt == MODEL__COPY_DOUBT__DOUBT_REACTIVATED;
+}
+
 bool copy_is_recovery_option(const struct api_cache *cache, const Model__VolumeCopy *copy) {
   return copy->role == MODEL__COPY_ROLE__COPY_OLD && !copy_is_placeholder(copy) && node_can_work(cache, PB_STR(copy->node));
 }

@@ -9,6 +9,8 @@
 /* Returns whether a cluster recovery created the volume empty to restore a linked volume, and its own restore has not succeeded. Accepts NULL. */
 bool volume_is_placeholder(const Model__VolumeRecord *record);
 bool copy_is_placeholder(const Model__VolumeCopy *copy); /* accepts NULL */
+/* Returns whether an old copy is complete, and has the data up to its `since_ms` at least. */
+bool copy_is_dated(const Model__VolumeCopy *copy);
 /* Returns whether `volume revert` can bring data back with this copy. */
 bool copy_is_recovery_option(const struct api_cache *cache, const Model__VolumeCopy *copy);
 /* Returns the highest-ranked recovery option on `node`, or on any node if `node` is NULL. Returns NULL if there is none. */

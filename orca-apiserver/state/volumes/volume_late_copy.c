@@ -28,8 +28,7 @@ static bool is_after_chosen_data(const Model__VolumeRecovery *recovery, int64_t 
 /* Returns whether the restored state shows that the copy was still active after the time of the chosen data. It was then the source of a move or
  * failover. has_data_after_backup() applies this rule to the copies that are reachable during the hold. */
 static bool was_active_after_chosen_data(const Model__VolumeRecovery *recovery, const Model__VolumeCopy *copy) {
-  bool is_dated = copy->doubt == MODEL__COPY_DOUBT__DOUBT_NONE || copy->doubt == MODEL__COPY_DOUBT__DOUBT_REACTIVATED;
-  return is_dated && !copy_is_placeholder(copy) && is_after_chosen_data(recovery, copy->since_ms);
+  return copy_is_dated(copy) && !copy_is_placeholder(copy) && is_after_chosen_data(recovery, copy->since_ms);
 }
 
 static struct dated_copy date_old_copy(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
@@ -78,10 +77,17 @@ static bool has_lost_writes(const Model__VolumeRecord *record, struct dated_copy
   return is_lost_copy(recovery, dated) || was_active_after_chosen_data(recovery, dated.copy);
 }
 
-static bool is_late(const Model__VolumeRecord *record, struct dated_copy dated) {
+/* Returns the active copy's last activation. Its note is later than the record if the restored state lacks that activation. */
+static int64_t last_activation_ms(const struct api_cache *cache, const Model__VolumeCopy *current) {
+  const Model__FoundCopy *found = node_found_copy(cache, PB_STR(current->node), current->name);
+  bool is_noted = found && found->note && found->note->activated;
+  return is_noted ? MAX(current->since_ms, found->note->ms) : current->since_ms;
+}
+
+static bool is_late(const struct api_cache *cache, const Model__VolumeRecord *record, struct dated_copy dated) {
   /* A state can also be restored without a hold, which records no recovery. */
   const Model__VolumeCopy *current = volume_current(record);
-  if (current && supersedes(dated, PB_STR(current->node), current->since_ms))
+  if (current && supersedes(dated, PB_STR(current->node), last_activation_ms(cache, current)))
     return true;
 
   const Model__VolumeRecovery *recovery = record->recovery;
@@ -115,7 +121,7 @@ static const Model__VolumeCopy *newest_late_copy(const struct api_cache *cache, 
 
   for (size_t i = 0; volume_can_be_superseded(record) && i < record->n_copies; i++) {
     struct dated_copy dated = date_old_copy(cache, record, record->copies[i]);
-    if (dated.copy && is_late(record, dated))
+    if (dated.copy && is_late(cache, record, dated))
       consider(&newest, dated);
   }
   return newest_of(&newest);
@@ -188,7 +194,7 @@ static int64_t chosen_data_ms(const Model__VolumeRecord *record, struct dated_co
   return MAX(volume_copy(record, operation->copy)->since_ms, dated.ms);
 }
 
-void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecord *record, bool is_reset) {
+void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecord *record, bool starts_empty) {
   Model__VolumeRecovery *recovery = record->recovery;
   if (!recovery)
     return;
@@ -196,7 +202,8 @@ void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecor
   const Model__VolumeCopy *copy = volume_copy(record, record->operation->copy);
   assert(copy);
   struct dated_copy dated = date_old_copy(cache, record, copy);
-  PB_SET(recovery, chosen_ms, is_reset ? EMPTY_DATA_MS : chosen_data_ms(record, dated));
+  bool replaces_lost_data = starts_empty && !recovery->chosen_ms;
+  PB_SET(recovery, chosen_ms, replaces_lost_data ? EMPTY_DATA_MS : chosen_data_ms(record, dated));
 
   if (dated.copy && dated.ms < recovery->ms)
     update_recovery(recovery, dated);
@@ -207,15 +214,24 @@ void volume_record_return(const struct api_cache *cache, Model__VolumeRecord *re
   assert(current);
   current->has_unseen = current->unseen = false;
 
-  Model__VolumeRecovery *recovery = record->recovery;
   const Model__FoundCopy *found = node_found_copy(cache, current->node, current->name);
-  const Model__CopyNote *note = found ? found->note : NULL;
-  if (!recovery || !note || !note->activated || note->ms <= current->since_ms || note->ms >= recovery->ms)
+  if (!record->recovery || !found)
     return;
 
-  /* The copy was activated again after the state was saved, so it has replaced the copies that were active in between. */
-  PB_SET(current, since_ms, note->ms);
-  update_recovery(recovery, (struct dated_copy){current, found, note->ms, NULL});
+  /* The node has been unreachable since the recovery, so a later date comes from a clock that was ahead. */
+  int64_t activated_ms = last_activation_ms(cache, current);
+  if (activated_ms < record->recovery->ms)
+    PB_SET(current, since_ms, activated_ms);
+  update_recovery(record->recovery, (struct dated_copy){current, found, current->since_ms, NULL});
+}
+
+bool volume_copy_predates_chosen_data(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  const Model__VolumeRecovery *recovery = record->recovery;
+  if (!recovery || recovery->chosen_ms >= recovery->ms)
+    return false;
+
+  struct dated_copy dated = date_old_copy(cache, record, copy);
+  return (dated.source ? dated.ms : copy->since_ms) < recovery->chosen_ms;
 }
 
 void volume_dismiss_late_copies(const struct api_cache *cache, Model__VolumeRecord *record, int64_t decided_ms) {

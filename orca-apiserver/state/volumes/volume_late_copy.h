@@ -14,10 +14,13 @@ void volume_rank_late_option(struct volume_edit *edit, const Model__VolumeRecord
 const Model__VolumeCopy *volume_last_noted_copy(const struct api_cache *cache, const Model__VolumeRecord *record, const char *node);
 
 /* Records the age of the data that the volume's restore, revert or reset is about to activate. Returning copies are compared with it. */
-void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecord *record, bool is_reset);
+void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecord *record, bool starts_empty);
 
 /* Records that the active copy, which the recovery could not see, has returned before anything replaced it. */
 void volume_record_return(const struct api_cache *cache, Model__VolumeRecord *record);
+
+/* Returns whether an old copy's data ends before the backup or copy that has replaced the lost data. */
+bool volume_copy_predates_chosen_data(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy);
 
 /* Records that the user has decided against the copies that were reachable at `decided_ms`. */
 void volume_dismiss_late_copies(const struct api_cache *cache, Model__VolumeRecord *record, int64_t decided_ms);

@@ -168,8 +168,9 @@ static void record_replacement(const struct api_cache *cache, Model__VolumeRecor
   }
 
   bool has_chosen_data = op->fill != MODEL__VOLUME_FILL__FILL_CLONE && !copy_is_placeholder(volume_copy(record, op->copy));
+  bool starts_empty = is_reset(record) || (op->fill == MODEL__VOLUME_FILL__FILL_EMPTY && !*PB_STR(op->loader));
   if (has_chosen_data)
-    volume_record_chosen_data(cache, record, is_reset(record));
+    volume_record_chosen_data(cache, record, starts_empty);
   if (has_chosen_data && !op->by_recovery)
     volume_dismiss_late_copies(cache, record, op->requested_ms);
 

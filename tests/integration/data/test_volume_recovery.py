@@ -288,6 +288,41 @@ def test_status_reports_the_source_of_a_move_when_it_returns_after_a_reset():
 
 @pytest.mark.long
 @pytest.mark.timeout(400)
+def test_the_revert_of_a_recreated_volume_keeps_the_newer_data_of_a_linked_volume():
+    with Cluster() as c:
+        n2, n3 = c.join("n2"), c.join("n3")
+        (c.infra / "cluster.toml").write_text(backups.settings(backups.local(c.dir / "disk")))
+        deploy_on(c, "n2", service() + service("web", 'volumes = ["data:/data", "files:/files"]'))
+        write(c, "before the move")
+        shell(c, "echo upload >/files/file", "shop/web")
+        c.ctl("volume", "move", "shop/data", "n3", "--yes", timeout=150)
+        runs_on(c, "n3")
+        write(c, "saved")
+        c.ctl("backup", "create", "shop/db")
+        store_snapshot(c, "save")
+
+        n2.cut_power()
+        n3.cut_power()
+        restore_state(c)
+        wait_for(lambda: not recovery(c)["waits_for"] and len(recovery(c)["silent_nodes"]) == 2, 150, every=0.5, message="the plan is final")
+        assert re.search(r"shop/files +recreated", c.ctl("backup", "restore", "--all", "--yes", timeout=180).stdout)
+        runs_on(c, "n1")
+        assert read(c) == "saved"
+
+        n2.start()
+        revert = wait_for(lambda: recovery_advice(c, "may be outdated", "files"), 60, message="status reports the source of the move")[0]
+        refused = c.ctl(*revert.split(), "--yes", check=False)
+        assert refused.returncode != 0 and "`orcactl volume move shop/data n2`" in refused.stderr
+
+        c.ctl("volume", "move", "shop/data", "n2", "--yes", timeout=150)
+        c.ctl(*revert.split(), "--yes")
+        runs_on(c, "n2", "web")
+        assert read(c, "shop/web") == "saved" and shell(c, "cat /files/file", "shop/web") == "upload"
+        assert not recovery_advice(c, "may be outdated") and not recovery_advice(c, "may be outdated", "files")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
 def test_a_returning_active_copy_keeps_the_date_of_its_last_activation():
     with Cluster() as c:
         n2, n3 = c.join("n2"), c.join("n3")
@@ -313,11 +348,12 @@ def test_a_returning_active_copy_keeps_the_date_of_its_last_activation():
         runs_on(c, "n3")
         n2.start()
         wait_for(lambda: n2.state() == "ready", 60, message="n2 has returned")
-        assert read(c) == "newest" and not recovery_advice(c, "may be outdated")
-        assert last_note_ms(n3) == activated_ms
+        assert last_note_ms(n3) == activated_ms and not recovery_advice(c, "may be outdated")
 
-        # The revert succeeds only if n2 has reported its copy.
-        c.ctl("volume", "revert", "shop/data", "1", "--yes")
+        # After the move, n2 has certainly reported its copies.
+        c.ctl("volume", "move", "shop/data", "n2", "--yes", timeout=150)
+        runs_on(c, "n2")
+        assert read(c) == "newest" and not recovery_advice(c, "may be outdated")
 
 
 @pytest.mark.long

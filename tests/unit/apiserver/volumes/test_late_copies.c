@@ -235,6 +235,16 @@ static void test_a_returning_copy_is_late_after_a_reset_unless_its_data_was_disc
   }
 }
 
+static void test_the_reset_of_a_restored_volume_does_not_make_an_older_copy_late(void **state) {
+  (void)state;
+  struct world *w = restored_after_switch(T0 + 4 * DAY, false);
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, "n3", 0);
+
+  put_node(w, "n1", true, "-1-2-shop.data");
+  assert_int_equal(late_number(w), 0);
+  world_free(w);
+}
+
 static void record_return(struct world *w) {
   struct storec_txn *txn = storec_txn_new();
   struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
@@ -264,6 +274,32 @@ static void test_a_copy_is_not_late_if_the_returned_active_copy_was_activated_af
     assert_int_equal(late_number(w), cases[i].late);
     world_free(w);
   }
+}
+
+static void test_the_reset_of_a_returned_volume_does_not_make_an_older_copy_late(void **state) {
+  (void)state;
+  struct world *w = held_without_copies(MODEL__COPY_ROLE__COPY_OLD, T0 - DAY);
+  date_after_release(w, 1);
+  put_node(w, "n2", true, "shop.data");
+  record_return(w);
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, "n2", 0);
+
+  put_node(w, "n1", true, "-1-2-shop.data");
+  assert_int_equal(late_number(w), 0);
+  world_free(w);
+}
+
+static void test_a_revert_ends_the_report_even_if_the_notes_are_ahead_of_the_clock(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, T0 - DAY, 0);
+  report_activation(w, "n2", T0 + 20 * DAY);
+  report_activation(w, "n1", T0 + 21 * DAY);
+  assert_int_equal(late_number(w), 2);
+
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, "n1", 2);
+  assert_int_equal(late_number(w), 0);
+  world_free(w);
 }
 
 static void test_an_older_copy_is_not_late_after_a_revert_to_the_lost_copy(void **state) {
@@ -619,6 +655,9 @@ int main(void) {
       cmocka_unit_test(test_the_returning_source_of_a_move_is_late_after_the_user_chose_an_older_backup),
       cmocka_unit_test(test_a_returning_copy_is_late_after_a_reset_unless_its_data_was_discarded),
       cmocka_unit_test(test_a_copy_is_not_late_if_the_returned_active_copy_was_activated_after_it),
+      cmocka_unit_test(test_the_reset_of_a_restored_volume_does_not_make_an_older_copy_late),
+      cmocka_unit_test(test_the_reset_of_a_returned_volume_does_not_make_an_older_copy_late),
+      cmocka_unit_test(test_a_revert_ends_the_report_even_if_the_notes_are_ahead_of_the_clock),
       cmocka_unit_test(test_an_older_copy_is_not_late_after_a_revert_to_the_lost_copy),
       cmocka_unit_test(test_only_a_newer_copy_is_late_after_a_revert_to_the_successor_or_its_standby),
       cmocka_unit_test(test_a_revert_on_a_new_server_with_the_lost_name_does_not_hide_a_standby),

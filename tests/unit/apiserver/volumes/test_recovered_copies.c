@@ -415,6 +415,11 @@ static void test_a_backup_replaces_a_lost_copy_only_if_it_is_newer_than_the_sour
     put_second_copy(w, MODEL__COPY_ROLE__COPY_OLD, T0 + (newer ? 4 : 6) * DAY, 0);
     assert_int_equal(volume_hold_outcome(&w->api.cache, data(w)).undecided, !newer);
 
+    AUTO_PB Model__VolumeRecord *recovered_before = (void *)pb_clone(&data(w)->base);
+    PB_SET(recovered_before->copies[1], doubt, MODEL__COPY_DOUBT__DOUBT_REACTIVATED);
+    put(w, KEY_VOLUMES "shop/data", &recovered_before->base);
+    assert_int_equal(volume_hold_outcome(&w->api.cache, data(w)).undecided, !newer);
+
     Model__VolumeRecord restored = *data(w);
     PB_SET(&restored, replaced_ms, volume_copy(data(w), 2)->since_ms);
     put(w, KEY_VOLUMES "shop/data", &restored.base);
