@@ -160,7 +160,7 @@ void copy_notes_delete(struct copy_notes *notes, const char *copy) {
 /* ---- the masters' orders ---- */
 
 /* A restored state lacks the activations since it was saved. A time in the future does not count, because a clock is wrong. */
-static bool notes_later_activation(const json_t *stored, int64_t activated_ms, int64_t now_ms) {
+static bool was_activated_later(const json_t *stored, int64_t activated_ms, int64_t now_ms) {
   int64_t stored_ms = json_int(stored, "ms");
   return json_flag(stored, "activated") && stored_ms > activated_ms && stored_ms <= now_ms;
 }
@@ -171,7 +171,7 @@ static void follow_note(struct copy_notes *notes, const char *copy, const Model_
   bool is_same_kind = json_flag(stored, "complete") == (bool)note->complete && json_flag(stored, "activated") == (bool)note->activated;
   if (stored && is_same_kind && json_int(stored, "ms") == note->ms)
     return;
-  if (note->activated && notes_later_activation(stored, note->ms, loop_wall(notes->agent->loop) / NS_PER_MS))
+  if (note->activated && was_activated_later(stored, note->ms, loop_wall(notes->agent->loop) / NS_PER_MS))
     return;
 
   set_note(notes, copy,

@@ -397,9 +397,11 @@ static void report_late_copy(const struct api_cache *cache, const Model__VolumeR
   if (!copy)
     return;
 
-  AUTO_FREE char *text = xasprintf("volume %s may be outdated: copy %u on %s has data that the recovery could not see. `orcactl volume revert %s %u` "
-                                   "activates it, and keeps the present data as an old copy. `orcactl volume rm %s --copy %u` deletes copy %u.",
-                                   id, copy->number, copy->node, id, copy->number, id, copy->number, copy->number);
+  AUTO_FREE char *text =
+      xasprintf("volume %s may be outdated: copy %u on %s may have data that the recovery could not see. `orcactl volume revert %s "
+                "%u` activates it, and keeps the present data, including all writes since the recovery, as an old copy. "
+                "`orcactl volume rm %s --copy %u` deletes copy %u.",
+                id, copy->number, copy->node, id, copy->number, id, copy->number, copy->number);
   health_summary_add(h, HEALTH_WRONG + 10, "volume %s may be outdated", id);
   api_json_str(problems, NULL, text);
 }

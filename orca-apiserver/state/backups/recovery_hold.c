@@ -19,7 +19,7 @@
 
 /* ---- the start of the hold ---- */
 
-static void put_hold(const struct api_cache *cache, int64_t held_ms, int64_t saved_ms, struct storec_txn *txn) {
+static void put_hold(const struct api_cache *cache, int64_t held_ms, int64_t saved_ms, int64_t released_ms, struct storec_txn *txn) {
   uint64_t mod;
   const Model__StorageState *stored = api_record_at(cache, API_STORAGE, KEY_STORAGE, &mod);
   Model__StorageState state = stored ? *stored : (Model__StorageState)MODEL__STORAGE_STATE__INIT;
@@ -27,6 +27,8 @@ static void put_hold(const struct api_cache *cache, int64_t held_ms, int64_t sav
   state.has_held_ms = state.has_saved_ms = held_ms != 0;
   state.held_ms = held_ms;
   state.saved_ms = saved_ms;
+  state.has_released_ms = released_ms != 0;
+  state.released_ms = released_ms;
   api_put_at(txn, KEY_STORAGE, mod, &state.base);
 }
 
@@ -66,7 +68,7 @@ void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct 
       api_put_at(txn, all.key, all.mod, &status.base);
   }
 
-  put_hold(cache, now_ms, last_change_ms(cache, now_ms), txn);
+  put_hold(cache, now_ms, last_change_ms(cache, now_ms), 0, txn);
 }
 
 /* ---- the outcome for a volume ---- */
@@ -426,5 +428,5 @@ void volumes_release_cluster(struct volume_edit *edit) {
     release_volume(edit, record);
   }
 
-  put_hold(edit->cache, 0, 0, edit->txn);
+  put_hold(edit->cache, 0, 0, edit->now_ms, edit->txn);
 }

@@ -6,6 +6,7 @@
 
 #include "common/bus/pb.h"
 #include "orca-apiserver/state/volumes/snapshot_parts.h"
+#include "orca-apiserver/state/volumes/volume_late_copy.h"
 #include "orca-apiserver/state/wanted_replicas.h"
 
 #define OLD_COPIES_MAX 64u /* of one volume: reports can't make its record grow without a limit */
@@ -273,6 +274,7 @@ static void adopt(struct volume_edit *edit, Model__VolumeRecord *record, const c
   Model__VolumeCopy *copy = add_found_copy(edit, record, shared ? "" : node, found->name, trusted || shared);
   if (!trusted && !shared && !cluster_is_held(edit->cache)) /* the end of a hold dates all copies */
     date_by_note(record, copy, found);
+  volume_record_missed_recovery(edit->cache, record, copy, found->note);
   if (record->recovery && (!found->note || found->note->ms < record->recovery->ms))
     PB_SET(copy, unseen, true);
   if (trusted || shared)

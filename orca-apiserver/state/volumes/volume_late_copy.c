@@ -4,7 +4,9 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/sandbox_name.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
 
 #define EMPTY_DATA_MS 1 /* older than any data; 0 would mean that nothing was chosen */
@@ -66,7 +68,7 @@ static bool is_lost_copy(const Model__VolumeRecovery *recovery, struct dated_cop
 /* Returns whether the copy has writes that are missing from the data that replaced the lost copy. */
 static bool has_lost_writes(const Model__VolumeRecord *record, struct dated_copy dated) {
   const Model__VolumeRecovery *recovery = record->recovery;
-  bool is_kept = volume_current(record) && record->replaced_ms < recovery->ms;
+  bool is_kept = volume_current(record) && MAX(record->created_ms, record->replaced_ms) < recovery->ms;
   if (!recovery->lost || is_kept)
     return false;
 
@@ -202,11 +204,37 @@ void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecor
   const Model__VolumeCopy *copy = volume_copy(record, record->operation->copy);
   assert(copy);
   struct dated_copy dated = date_old_copy(cache, record, copy);
-  bool replaces_lost_data = starts_empty && !recovery->chosen_ms;
-  PB_SET(recovery, chosen_ms, replaces_lost_data ? EMPTY_DATA_MS : chosen_data_ms(record, dated));
+  bool is_first_choice_empty = starts_empty && !recovery->chosen_ms;
+  PB_SET(recovery, chosen_ms, is_first_choice_empty ? EMPTY_DATA_MS : chosen_data_ms(record, dated));
 
   if (dated.copy && dated.ms < recovery->ms)
     update_recovery(recovery, dated);
+}
+
+/* Returns the time of the backup that the volume's last operation has restored, or 0. */
+static int64_t restored_backup_ms(const Model__VolumeRecord *record) {
+  const Model__VolumeOperation *last = record->last_operation;
+  return last && !*PB_STR(last->error) ? last->backup_ms : 0;
+}
+
+void volume_record_missed_recovery(const struct api_cache *cache, Model__VolumeRecord *record, const Model__VolumeCopy *copy,
+                                   const Model__CopyNote *note) {
+  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
+  int64_t released_ms = state ? state->released_ms : 0;
+  if (record->recovery || !released_ms || record->created_ms < released_ms || (note && note->ms >= released_ms))
+    return;
+  if (project_is_sandbox(record->project) || api_record(cache, API_PREVIEWS, record->project, NULL))
+    return;
+
+  bool is_active = copy == volume_current(record);
+  int64_t backup_ms = restored_backup_ms(record) < released_ms ? restored_backup_ms(record) : 0;
+  Model__VolumeRecovery *recovery = record->recovery = pb_new(&model__volume_recovery__descriptor);
+  recovery->node = xstrdup(note ? PB_STR(note->source) : PB_STR(copy->node));
+  recovery->copy = xstrdup(copy->name);
+  PB_SET(recovery, ms, released_ms);
+  PB_SET(recovery, lost, !is_active);
+  PB_SET(recovery, used_ms, is_active && note ? note->ms : backup_ms);
+  PB_SET(recovery, chosen_ms, backup_ms);
 }
 
 void volume_record_return(const struct api_cache *cache, Model__VolumeRecord *record) {
@@ -215,7 +243,7 @@ void volume_record_return(const struct api_cache *cache, Model__VolumeRecord *re
   current->has_unseen = current->unseen = false;
 
   const Model__FoundCopy *found = node_found_copy(cache, current->node, current->name);
-  if (!record->recovery || !found)
+  if (!record->recovery || !found || current->since_ms >= record->recovery->ms)
     return;
 
   /* The node has been unreachable since the recovery, so a later date comes from a clock that was ahead. */
@@ -227,11 +255,15 @@ void volume_record_return(const struct api_cache *cache, Model__VolumeRecord *re
 
 bool volume_copy_predates_chosen_data(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
   const Model__VolumeRecovery *recovery = record->recovery;
-  if (!recovery || recovery->chosen_ms >= recovery->ms)
+  if (!recovery || record->reset_ms)
     return false;
 
   struct dated_copy dated = date_old_copy(cache, record, copy);
-  return (dated.source ? dated.ms : copy->since_ms) < recovery->chosen_ms;
+  if (dated.source)
+    return dated.ms < recovery->chosen_ms;
+
+  bool was_replaced = dated.copy && dated.ms < recovery->used_ms && !copy_was_on_node(copy, dated.found, PB_STR(recovery->node));
+  return (was_replaced ? MIN(copy->since_ms, recovery->used_ms - 1) : copy->since_ms) < recovery->chosen_ms;
 }
 
 void volume_dismiss_late_copies(const struct api_cache *cache, Model__VolumeRecord *record, int64_t decided_ms) {

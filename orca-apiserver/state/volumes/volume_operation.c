@@ -151,6 +151,13 @@ static bool is_reset(const Model__VolumeRecord *record) {
   return op->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH && volume_copy(record, op->copy)->role == MODEL__COPY_ROLE__COPY_NEW;
 }
 
+/* A loader may fill any volume that it mounts. */
+static bool starts_empty(const struct api_cache *cache, const Model__VolumeRecord *record) {
+  const Model__VolumeOperation *op = record->operation;
+  const Model__Service *loader = api_cache_service(cache, record->project, PB_STR(op->loader), NULL);
+  return is_reset(record) || (op->fill == MODEL__VOLUME_FILL__FILL_EMPTY && !spec_uses_volume(api_service_spec(cache, loader), record->name));
+}
+
 /* Updates `reset_ms` and `replaced_ms` before the switch. A move or failover keeps the content. */
 static void record_replacement(const struct api_cache *cache, Model__VolumeRecord *record, int64_t now_ms) {
   const Model__VolumeOperation *op = record->operation;
@@ -168,9 +175,8 @@ static void record_replacement(const struct api_cache *cache, Model__VolumeRecor
   }
 
   bool has_chosen_data = op->fill != MODEL__VOLUME_FILL__FILL_CLONE && !copy_is_placeholder(volume_copy(record, op->copy));
-  bool starts_empty = is_reset(record) || (op->fill == MODEL__VOLUME_FILL__FILL_EMPTY && !*PB_STR(op->loader));
   if (has_chosen_data)
-    volume_record_chosen_data(cache, record, starts_empty);
+    volume_record_chosen_data(cache, record, starts_empty(cache, record));
   if (has_chosen_data && !op->by_recovery)
     volume_dismiss_late_copies(cache, record, op->requested_ms);
 

@@ -192,17 +192,20 @@ static const Model__VolumeCopy *late_companion(const struct api_cache *cache, co
   return best ? best : volume_best_option(cache, record, node);
 }
 
-/* `status` recommends a late copy for its newer data, so that revert must not give a linked volume older data. copy may be NULL. */
-static int check_companion(const struct api_cache *cache, const Model__VolumeRecord *linked, const Model__VolumeCopy *copy, struct err *err) {
-  if (!copy || copy == volume_late_copy(cache, linked) || !volume_copy_predates_chosen_data(cache, linked, copy))
+/* `status` recommends a late copy for its newer data, so the revert must not give a linked volume older data. copy may be NULL. */
+static int check_companion(const struct api_cache *cache, const Model__VolumeRecord *requested, const Model__VolumeRecord *linked,
+                           const Model__VolumeCopy *copy, struct err *err) {
+  if (!copy || copy == volume_late_copy(cache, linked) || !volume_is_reachable(cache, linked) ||
+      !volume_copy_predates_chosen_data(cache, linked, copy))
     return 0;
 
-  char id[VOLUME_ID_MAX];
-  volume_record_id(id, linked);
+  char requested_id[VOLUME_ID_MAX], linked_id[VOLUME_ID_MAX];
+  volume_record_id(requested_id, requested);
+  volume_record_id(linked_id, linked);
   return err_set(err, ERR_CONFLICT,
-                 "the same services use volume %s, whose copy %u on %s is older than its present data: run `orcactl volume move %s %s` to keep that "
-                 "data, then repeat the revert",
-                 id, copy->number, copy->node, id, copy->node);
+                 "the revert would also replace the linked volume %s with its older copy %u: run `orcactl volume move %s %s`, then `orcactl volume "
+                 "revert %s %u`",
+                 linked_id, copy->number, linked_id, copy->node, requested_id, volume_late_copy(cache, requested)->number);
 }
 
 static int join_revert(struct volume_edit *edit, const Model__VolumeRecord *cached, const Model__VolumeCopy *copy,
@@ -242,7 +245,7 @@ int volume_begin_revert(struct volume_edit *edit, const Model__VolumeRecord *rec
       copies[i] = volume_late_copy(edit->cache, links.volumes[i].record);
     if (copies[i] && strcmp(PB_STR(copies[i]->node), PB_STR(copies[0]->node)) != 0)
       copies[i] = NULL;
-    if (i && is_late && check_companion(edit->cache, links.volumes[i].record, copies[i], err) < 0)
+    if (i && is_late && check_companion(edit->cache, record, links.volumes[i].record, copies[i], err) < 0)
       return -1;
     links.volumes[i].replaced = copies[i] != NULL;
   }

@@ -8,7 +8,7 @@ import time
 import backups
 import pytest
 import volume_users as users
-from orca import BIN, Cluster, wait_for
+from orca import BIN, Cluster, docker, wait_for
 from volume_users import deploy_on, inspect, read, runs_on, service, shell, write
 
 
@@ -262,6 +262,37 @@ def test_status_reports_the_newer_copy_of_a_restored_volume_when_its_node_return
 
 @pytest.mark.long
 @pytest.mark.timeout(400)
+def test_status_reports_the_lost_copy_of_a_volume_that_was_deployed_again():
+    with Cluster() as c:
+        n2 = c.join("n2")
+        store_snapshot(c, "save")
+        deploy_on(c, "n2", service())
+
+        # The nodes share one Docker, so the name of a first copy must be free for the second deploy.
+        c.ctl("volume", "reset", "shop/data", "--yes")
+        c.ctl("volume", "rm", "shop/data", "--copy", "1", "--yes")
+        wait_for(lambda: len(docker("volume", "ls", "-q", "--filter", f"label=orca.cluster={c.id}").split()) == 1, 60, message="one copy is left")
+        runs_on(c, "n2")
+        write(c, "original")
+
+        n2.cut_power()
+        restore_state(c)
+        wait_for(lambda: not recovery(c)["waits_for"] and recovery(c)["silent_nodes"] == ["n2"], 150, every=0.5, message="the plan is final")
+        c.ctl("backup", "restore", "--all", "--yes", timeout=180)
+        c.deploy("shop", service())
+        runs_on(c, "n1")
+        write(c, "after the recovery")
+
+        n2.start()
+        advice = wait_for(lambda: recovery_advice(c, "may be outdated"), 60, message="status reports the lost copy")
+        c.ctl(*advice[0].split(), "--yes")
+        runs_on(c, "n2")
+        assert read(c) == "original" and not recovery_advice(c, "may be outdated")
+        assert [copy["expires"] for copy in inspect(c)["copies"] if copy["node"] == "n1"] == [None]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
 def test_status_reports_the_source_of_a_move_when_it_returns_after_a_reset():
     with Cluster() as c:
         n2, n3 = c.join("n2"), c.join("n3")
@@ -312,7 +343,7 @@ def test_the_revert_of_a_recreated_volume_keeps_the_newer_data_of_a_linked_volum
         n2.start()
         revert = wait_for(lambda: recovery_advice(c, "may be outdated", "files"), 60, message="status reports the source of the move")[0]
         refused = c.ctl(*revert.split(), "--yes", check=False)
-        assert refused.returncode != 0 and "`orcactl volume move shop/data n2`" in refused.stderr
+        assert refused.returncode != 0 and f"`orcactl volume move shop/data n2`, then `orcactl {revert}`" in refused.stderr
 
         c.ctl("volume", "move", "shop/data", "n2", "--yes", timeout=150)
         c.ctl(*revert.split(), "--yes")

@@ -534,6 +534,87 @@ static void test_a_volume_that_the_state_lacked_can_have_a_late_copy(void **stat
   world_free(w);
 }
 
+/* The restored state lacks the volume. A deploy creates it on n1 after the hold. */
+static struct world *deployed_again(void) {
+  struct world *w = held(false);
+  date_after_release(w, 1);
+  api_cache_del(&w->api.cache, KEY_VOLUMES "shop/data");
+  put_node(w, "n1", true, "shop.data");
+  put_volume(w, "data", "", "n1");
+
+  AUTO_PB Model__VolumeRecord *record = (void *)pb_clone(&data(w)->base);
+  PB_SET(record, created_ms, T0 + 10 * DAY + HOUR);
+  PB_SET(record->copies[0], since_ms, record->created_ms);
+  PB_SET(record, last_copy, 1);
+  put(w, KEY_VOLUMES "shop/data", &record->base);
+  return w;
+}
+
+static uint32_t return_with_first_copy(struct world *w) {
+  put_node(w, "n2", true, "shop.data");
+  return adopt_copy_of(w, "n2");
+}
+
+static void test_a_volume_that_is_deployed_again_has_late_copies_until_the_newest_is_active(void **state) {
+  (void)state;
+  for (int source_first = 0; source_first < 2; source_first++) {
+    struct world *w = deployed_again();
+
+    uint32_t first = source_first ? return_with_first_copy(w) : return_with_copy(w, "n3", T0 + 6 * DAY);
+    assert_int_equal(first, 2);
+    assert_int_equal(late_number(w), first);
+    switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, source_first ? "n2" : "n3", first);
+    assert_int_equal(late_number(w), 0);
+
+    uint32_t second = source_first ? return_with_copy(w, "n3", T0 + 6 * DAY) : return_with_first_copy(w);
+    assert_int_equal(second, 3);
+    assert_int_equal(late_number(w), source_first ? second : 0);
+    world_free(w);
+  }
+}
+
+static void test_a_standby_of_a_volume_that_is_deployed_again_is_late_only_if_it_is_newer_than_the_restored_backup(void **state) {
+  (void)state;
+  for (int later = 0; later < 2; later++) {
+    struct world *w = deployed_again();
+    run_operation(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0, false, T0 + 5 * DAY);
+
+    put_node(w, "n3", true, "-9-9-shop.data");
+    report_sync(w, "n3", "n2", T0 + (later ? 6 : 4) * DAY, true);
+    uint32_t standby = adopt_copy_of(w, "n3");
+    assert_int_equal(late_number(w), later ? standby : 0);
+
+    uint32_t lost = return_with_copy(w, "n2", T0);
+    assert_int_equal(late_number(w), lost);
+    world_free(w);
+  }
+}
+
+static void test_a_replaced_copy_of_a_volume_that_is_deployed_again_is_not_late(void **state) {
+  (void)state;
+  struct world *w = deployed_again();
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, "n1", 0);
+
+  return_with_copy(w, "n3", T0 + 10 * DAY + 2 * HOUR);
+  assert_null(data(w)->recovery);
+  assert_int_equal(late_number(w), 0);
+  world_free(w);
+}
+
+static void test_the_copy_that_was_active_before_a_move_predates_the_backup_of_its_target(void **state) {
+  (void)state;
+  for (int moved = 0; moved < 2; moved++) {
+    struct world *w = held(false);
+    put_node(w, "n3", true, NULL);
+    put_found_backup(w, 5, moved ? "n4" : "n2");
+    restore_on_n3(w, 5);
+
+    put_node(w, "n2", true, "shop.data");
+    assert_int_equal(volume_copy_predates_chosen_data(&w->api.cache, data(w), volume_copy(data(w), 1)), moved);
+    world_free(w);
+  }
+}
+
 /* Returns whether the record has changed. */
 static bool rank_late_option(struct world *w) {
   struct storec_txn *txn = storec_txn_new();
@@ -669,6 +750,10 @@ int main(void) {
       cmocka_unit_test(test_only_the_users_choice_dismisses_a_copy_and_only_if_it_was_reachable_before),
       cmocka_unit_test(test_deleting_the_late_copy_dismisses_its_standby),
       cmocka_unit_test(test_a_volume_that_the_state_lacked_can_have_a_late_copy),
+      cmocka_unit_test(test_a_volume_that_is_deployed_again_has_late_copies_until_the_newest_is_active),
+      cmocka_unit_test(test_a_standby_of_a_volume_that_is_deployed_again_is_late_only_if_it_is_newer_than_the_restored_backup),
+      cmocka_unit_test(test_a_replaced_copy_of_a_volume_that_is_deployed_again_is_not_late),
+      cmocka_unit_test(test_the_copy_that_was_active_before_a_move_predates_the_backup_of_its_target),
       cmocka_unit_test(test_a_copy_that_returns_before_the_choice_ranks_first_if_it_was_activated_last),
       cmocka_unit_test(test_a_rediscovered_copy_is_dated_before_the_copy_that_replaced_it),
       cmocka_unit_test(test_the_lost_copy_outdates_its_backup_under_another_node_name),
