@@ -10,6 +10,7 @@
 #include "orca-apiserver/state/volumes/missing_data.h"
 
 #define EMPTY_DATA_MS 1 /* older than any data; 0 would mean that nothing was chosen */
+#define REDEPLOY_PERIOD_MS (INT64_C(30) * 24 * 60 * 60 * 1000)
 
 /* A copy with its last activation or complete sync. */
 struct dated_copy {
@@ -211,30 +212,33 @@ void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecor
     update_recovery(recovery, dated);
 }
 
-/* Returns the time of the backup that the volume's last operation has restored, or 0. */
-static int64_t restored_backup_ms(const Model__VolumeRecord *record) {
-  const Model__VolumeOperation *last = record->last_operation;
-  return last && !*PB_STR(last->error) ? last->backup_ms : 0;
+/* Returns whether the volume may have been created in place of one that the restored state lacked. */
+static bool may_be_deployed_again(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t released_ms) {
+  bool is_temporary = project_is_sandbox(record->project) || api_record(cache, API_PREVIEWS, record->project, NULL);
+  bool follows_recovery = released_ms && record->created_ms >= released_ms && record->created_ms - released_ms < REDEPLOY_PERIOD_MS;
+  return follows_recovery && !is_temporary && volume_can_be_superseded(record);
 }
 
 void volume_record_missed_recovery(const struct api_cache *cache, Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                                    const Model__CopyNote *note) {
   const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
-  int64_t released_ms = state ? state->released_ms : 0;
-  if (record->recovery || !released_ms || record->created_ms < released_ms || (note && note->ms >= released_ms))
+  if (record->recovery || !state || !may_be_deployed_again(cache, record, state->released_ms))
     return;
-  if (project_is_sandbox(record->project) || api_record(cache, API_PREVIEWS, record->project, NULL))
+
+  /* Any other copy without a note may be the incomplete target of a move or restore. */
+  char first_copy[VOLUME_COPY_MAX];
+  volume_plain_copy(first_copy, record->project, record->name);
+  bool may_predate_recovery = note ? note->ms < state->released_ms : strcmp(copy->name, first_copy) == 0;
+  if (!may_predate_recovery)
     return;
 
   bool is_active = copy == volume_current(record);
-  int64_t backup_ms = restored_backup_ms(record) < released_ms ? restored_backup_ms(record) : 0;
   Model__VolumeRecovery *recovery = record->recovery = pb_new(&model__volume_recovery__descriptor);
   recovery->node = xstrdup(note ? PB_STR(note->source) : PB_STR(copy->node));
-  recovery->copy = xstrdup(copy->name);
-  PB_SET(recovery, ms, released_ms);
-  PB_SET(recovery, lost, !is_active);
-  PB_SET(recovery, used_ms, is_active && note ? note->ms : backup_ms);
-  PB_SET(recovery, chosen_ms, backup_ms);
+  recovery->copy = xstrdup(first_copy);
+  PB_SET(recovery, ms, state->released_ms);
+  PB_SET(recovery, lost, !is_active || (note && !note->activated));
+  PB_SET(recovery, used_ms, is_active && note ? note->ms : 0);
 }
 
 void volume_record_return(const struct api_cache *cache, Model__VolumeRecord *record) {
