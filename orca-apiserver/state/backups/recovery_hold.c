@@ -59,13 +59,21 @@ static int64_t last_change_ms(const struct api_cache *cache, int64_t now_ms) {
 
 void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct storec_txn *txn) {
   struct api_records all = api_records(cache, API_NODE_STATUS);
-  Model__NodeVolumes unknown = MODEL__NODE_VOLUMES__INIT;
 
   for (const Model__NodeStatus *stored; (stored = api_next(&all));) {
+    if (!stored->storage)
+      continue;
+
+    /* The node's volumes may have changed since the state was saved. Without its capabilities, it would count as an earlier release. */
+    Model__NodeVolumes unknown = MODEL__NODE_VOLUMES__INIT;
+    unknown.has_seeds = stored->storage->has_seeds;
+    unknown.seeds = stored->storage->seeds;
+    unknown.has_rsync = stored->storage->has_rsync;
+    unknown.rsync = stored->storage->rsync;
+
     Model__NodeStatus status = *stored; /* shares its texts */
-    status.storage = &unknown;          /* what a node had before the loss must not pass for what it has now */
-    if (stored->storage)
-      api_put_at(txn, all.key, all.mod, &status.base);
+    status.storage = &unknown;
+    api_put_at(txn, all.key, all.mod, &status.base);
   }
 
   put_hold(cache, now_ms, last_change_ms(cache, now_ms), 0, txn);

@@ -262,6 +262,24 @@ def test_status_reports_the_newer_copy_of_a_restored_volume_when_its_node_return
 
 @pytest.mark.long
 @pytest.mark.timeout(400)
+def test_a_node_that_missed_the_recovery_does_not_block_deploys_as_an_earlier_release():
+    with Cluster() as c:
+        n2 = c.join("n2")
+        deploy_on(c, "n2", service("web", ""))
+        store_snapshot(c, "save")
+
+        n2.cut_power()
+        restore_state(c)
+        wait_for(lambda: not recovery(c)["waits_for"] and recovery(c)["silent_nodes"] == ["n2"], 150, every=0.5, message="the plan is final")
+        c.ctl("backup", "restore", "--all", "--yes", timeout=180)
+
+        volumes = 'volumes = [{ source = "data", target = "/data", replicate = "1s" }, { source = "files", target = "/files", nocopy = true }]'
+        c.deploy("shop", service("web", "") + service(more=volumes))
+        runs_on(c, "n1")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
 def test_status_reports_the_lost_copy_of_a_volume_that_was_deployed_again():
     with Cluster() as c:
         n2 = c.join("n2")
