@@ -215,8 +215,13 @@ void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecor
 /* Returns whether the volume may have been created in place of one that the restored state lacked. */
 static bool may_be_deployed_again(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t released_ms) {
   bool is_temporary = project_is_sandbox(record->project) || api_record(cache, API_PREVIEWS, record->project, NULL);
-  bool follows_recovery = released_ms && record->created_ms >= released_ms && record->created_ms - released_ms < REDEPLOY_PERIOD_MS;
-  return follows_recovery && !is_temporary && volume_can_be_superseded(record);
+  return released_ms && record->created_ms >= released_ms && !is_temporary && volume_can_be_superseded(record);
+}
+
+/* Returns whether the note shows a sync from before the backup that the volume's last operation has restored. */
+static bool is_sync_before_restored_backup(const Model__VolumeRecord *record, const Model__CopyNote *note) {
+  const Model__VolumeOperation *last = record->last_operation;
+  return !note->activated && last && !*PB_STR(last->error) && note->ms <= last->backup_ms;
 }
 
 void volume_record_missed_recovery(const struct api_cache *cache, Model__VolumeRecord *record, const Model__VolumeCopy *copy,
@@ -224,12 +229,13 @@ void volume_record_missed_recovery(const struct api_cache *cache, Model__VolumeR
   const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
   if (record->recovery || !state || !may_be_deployed_again(cache, record, state->released_ms))
     return;
+  if (note && (note->ms >= state->released_ms || is_sync_before_restored_backup(record, note)))
+    return;
 
-  /* Any other copy without a note may be the incomplete target of a move or restore. */
+  /* A copy without a note may also be the incomplete target of a move, or the first copy of a later volume. */
   char first_copy[VOLUME_COPY_MAX];
   volume_plain_copy(first_copy, record->project, record->name);
-  bool may_predate_recovery = note ? note->ms < state->released_ms : strcmp(copy->name, first_copy) == 0;
-  if (!may_predate_recovery)
+  if (!note && (strcmp(copy->name, first_copy) != 0 || record->created_ms - state->released_ms >= REDEPLOY_PERIOD_MS))
     return;
 
   bool is_active = copy == volume_current(record);
@@ -238,7 +244,7 @@ void volume_record_missed_recovery(const struct api_cache *cache, Model__VolumeR
   recovery->copy = xstrdup(first_copy);
   PB_SET(recovery, ms, state->released_ms);
   PB_SET(recovery, lost, !is_active || (note && !note->activated));
-  PB_SET(recovery, used_ms, is_active && note ? note->ms : 0);
+  PB_SET(recovery, used_ms, is_active && note && (note->activated || note->complete) ? note->ms : 0);
 }
 
 void volume_record_return(const struct api_cache *cache, Model__VolumeRecord *record) {

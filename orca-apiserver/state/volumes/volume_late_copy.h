@@ -16,7 +16,7 @@ const Model__VolumeCopy *volume_last_noted_copy(const struct api_cache *cache, c
 /* Records the age of the data that the volume's restore, revert or reset is about to activate. Returning copies are compared with it. */
 void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecord *record, bool starts_empty);
 
-/* Call this for an adopted copy. If the volume was created soon after a recovery, and the copy may be older, the restored state probably lacked the
+/* Call this for an adopted copy. If the volume was created after a recovery, and the copy may be older, the restored state probably lacked the
  * volume. It then counts as lost in that recovery. note may be NULL. */
 void volume_record_missed_recovery(const struct api_cache *cache, Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                                    const Model__CopyNote *note);

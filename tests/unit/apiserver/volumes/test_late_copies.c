@@ -587,6 +587,23 @@ static void test_a_standby_of_a_volume_that_is_deployed_again_does_not_hide_its_
   world_free(w);
 }
 
+static void test_a_backup_restored_after_the_second_deploy_hides_only_an_older_standby(void **state) {
+  (void)state;
+  for (int later = 0; later < 2; later++) {
+    struct world *w = deployed_again();
+    run_operation(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0, false, T0 + 5 * DAY);
+
+    put_node(w, "n3", true, "-9-9-shop.data");
+    report_sync(w, "n3", "n2", T0 + (later ? 6 : 4) * DAY, true);
+    uint32_t standby = adopt_copy_of(w, "n3");
+    assert_int_equal(late_number(w), later ? standby : 0);
+
+    uint32_t lost = return_with_copy(w, "n2", T0);
+    assert_int_equal(late_number(w), lost);
+    world_free(w);
+  }
+}
+
 static void test_a_later_copy_without_a_note_is_not_late(void **state) {
   (void)state;
   struct world *w = deployed_again();
@@ -596,7 +613,7 @@ static void test_a_later_copy_without_a_note_is_not_late(void **state) {
   world_free(w);
 }
 
-static void test_a_volume_that_is_created_long_after_a_recovery_has_no_late_copy(void **state) {
+static void test_a_volume_that_is_created_long_after_a_recovery_has_only_dated_late_copies(void **state) {
   (void)state;
   struct world *w = deployed_again();
   Model__VolumeRecord record = *data(w);
@@ -605,6 +622,9 @@ static void test_a_volume_that_is_created_long_after_a_recovery_has_no_late_copy
 
   assert_int_equal(return_with_first_copy(w), 2);
   assert_int_equal(late_number(w), 0);
+
+  assert_int_equal(return_with_copy(w, "n3", T0 + 6 * DAY), 3);
+  assert_int_equal(late_number(w), 3);
   world_free(w);
 }
 
@@ -770,8 +790,9 @@ int main(void) {
       cmocka_unit_test(test_a_volume_that_the_state_lacked_can_have_a_late_copy),
       cmocka_unit_test(test_a_volume_that_is_deployed_again_has_late_copies_until_the_newest_is_active),
       cmocka_unit_test(test_a_standby_of_a_volume_that_is_deployed_again_does_not_hide_its_source),
+      cmocka_unit_test(test_a_backup_restored_after_the_second_deploy_hides_only_an_older_standby),
       cmocka_unit_test(test_a_later_copy_without_a_note_is_not_late),
-      cmocka_unit_test(test_a_volume_that_is_created_long_after_a_recovery_has_no_late_copy),
+      cmocka_unit_test(test_a_volume_that_is_created_long_after_a_recovery_has_only_dated_late_copies),
       cmocka_unit_test(test_a_replaced_copy_of_a_volume_that_is_deployed_again_is_not_late),
       cmocka_unit_test(test_the_copy_that_was_active_before_a_move_predates_the_backup_of_its_target),
       cmocka_unit_test(test_a_copy_that_returns_before_the_choice_ranks_first_if_it_was_activated_last),
