@@ -159,7 +159,8 @@ void copy_notes_delete(struct copy_notes *notes, const char *copy) {
 
 /* ---- the masters' orders ---- */
 
-/* A restored state lacks the activations since it was saved. A time in the future does not count, because a clock is wrong. */
+/* Returns whether the stored note records an activation after `activated_ms`, which happens after the cluster state is restored from a backup.
+ * A timestamp in the future is ignored, because it indicates clock skew. */
 static bool was_activated_later(const json_t *stored, int64_t activated_ms, int64_t now_ms) {
   int64_t stored_ms = json_int(stored, "ms");
   return json_flag(stored, "activated") && stored_ms > activated_ms && stored_ms <= now_ms;

@@ -64,7 +64,7 @@ void volumes_hold_cluster(const struct api_cache *cache, int64_t now_ms, struct 
     if (!stored->storage)
       continue;
 
-    /* The node's volumes may have changed since the state was saved. Without its capabilities, it would count as an earlier release. */
+    /* Clear the node's volume list, which may be stale. Keep the capability flags, because a node without them is treated as an earlier release. */
     Model__NodeVolumes unknown = MODEL__NODE_VOLUMES__INIT;
     unknown.has_seeds = stored->storage->has_seeds;
     unknown.seeds = stored->storage->seeds;

@@ -9,7 +9,7 @@
 /* Returns whether a cluster recovery created the volume empty to restore a linked volume, and its own restore has not succeeded. Accepts NULL. */
 bool volume_is_placeholder(const Model__VolumeRecord *record);
 bool copy_is_placeholder(const Model__VolumeCopy *copy); /* accepts NULL */
-/* Returns whether an old copy is complete, and has the data up to its `since_ms` at least. */
+/* Returns whether an old copy is known to contain all writes up to its `since_ms`. */
 bool copy_is_dated(const Model__VolumeCopy *copy);
 /* Returns whether `volume revert` can bring data back with this copy. */
 bool copy_is_recovery_option(const struct api_cache *cache, const Model__VolumeCopy *copy);

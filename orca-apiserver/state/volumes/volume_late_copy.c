@@ -80,7 +80,7 @@ static bool has_lost_writes(const Model__VolumeRecord *record, struct dated_copy
   return is_lost_copy(recovery, dated) || was_active_after_chosen_data(recovery, dated.copy);
 }
 
-/* Returns the active copy's last activation. Its note is later than the record if the restored state lacks that activation. */
+/* Returns when the active copy was last activated. The node may report a later time than a record that was restored from a backup. */
 static int64_t last_activation_ms(const struct api_cache *cache, const Model__VolumeCopy *current) {
   const Model__FoundCopy *found = node_found_copy(cache, PB_STR(current->node), current->name);
   bool is_noted = found && found->note && found->note->activated;
@@ -212,13 +212,13 @@ void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecor
     update_recovery(recovery, dated);
 }
 
-/* Returns whether the volume may have been created in place of one that the restored state lacked. */
+/* Returns whether the volume was created after the last recovery, and may therefore replace a volume that the cluster backup lacked. */
 static bool may_be_deployed_again(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t released_ms) {
   bool is_temporary = project_is_sandbox(record->project) || api_record(cache, API_PREVIEWS, record->project, NULL);
   return released_ms && record->created_ms >= released_ms && !is_temporary && volume_can_be_superseded(record);
 }
 
-/* Returns whether the note shows a sync from before the backup that the volume's last operation has restored. */
+/* Returns whether the note records a standby sync that is older than the backup restored by the volume's last operation. */
 static bool is_sync_before_restored_backup(const Model__VolumeRecord *record, const Model__CopyNote *note) {
   const Model__VolumeOperation *last = record->last_operation;
   return !note->activated && last && !*PB_STR(last->error) && note->ms <= last->backup_ms;
@@ -232,7 +232,8 @@ void volume_record_missed_recovery(const struct api_cache *cache, Model__VolumeR
   if (note && (note->ms >= state->released_ms || is_sync_before_restored_backup(record, note)))
     return;
 
-  /* A copy without a note may also be the incomplete target of a move, or the first copy of a later volume. */
+  /* A copy without a note has no date. Accept only a first copy, because others may be incomplete, and only if the volume was created soon
+   * after the recovery. */
   char first_copy[VOLUME_COPY_MAX];
   volume_plain_copy(first_copy, record->project, record->name);
   if (!note && (strcmp(copy->name, first_copy) != 0 || record->created_ms - state->released_ms >= REDEPLOY_PERIOD_MS))
@@ -256,7 +257,7 @@ void volume_record_return(const struct api_cache *cache, Model__VolumeRecord *re
   if (!record->recovery || !found || current->since_ms >= record->recovery->ms)
     return;
 
-  /* The node has been unreachable since the recovery, so a later date comes from a clock that was ahead. */
+  /* Ignore an activation time after the recovery: the node was unreachable then, so that time indicates clock skew. */
   int64_t activated_ms = last_activation_ms(cache, current);
   if (activated_ms < record->recovery->ms)
     PB_SET(current, since_ms, activated_ms);

@@ -16,15 +16,15 @@ const Model__VolumeCopy *volume_last_noted_copy(const struct api_cache *cache, c
 /* Records the age of the data that the volume's restore, revert or reset is about to activate. Returning copies are compared with it. */
 void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecord *record, bool starts_empty);
 
-/* Call this for an adopted copy. If the volume was created after a recovery, and the copy may be older, the restored state probably lacked the
- * volume. It then counts as lost in that recovery. note may be NULL. */
+/* Sets `record->recovery` if the volume was created after the last recovery and the newly adopted copy may predate that recovery, so that
+ * volume_late_copy() can report the copy. note may be NULL. */
 void volume_record_missed_recovery(const struct api_cache *cache, Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                                    const Model__CopyNote *note);
 
-/* Records that the active copy, which the recovery could not see, has returned before anything replaced it. */
+/* Updates the record when the active copy's node, which was unreachable during the recovery, reports the copy again. */
 void volume_record_return(const struct api_cache *cache, Model__VolumeRecord *record);
 
-/* Returns whether an old copy's data ends before the backup or copy that has replaced the lost data. */
+/* Returns whether an old copy is older than the backup or copy that was activated after the recovery. */
 bool volume_copy_predates_chosen_data(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy);
 
 /* Records that the user has decided against the copies that were reachable at `decided_ms`. */

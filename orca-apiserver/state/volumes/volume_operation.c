@@ -151,7 +151,7 @@ static bool is_reset(const Model__VolumeRecord *record) {
   return op->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH && volume_copy(record, op->copy)->role == MODEL__COPY_ROLE__COPY_NEW;
 }
 
-/* A loader may fill any volume that it mounts. */
+/* Returns whether the operation leaves the volume empty. The service that loads a dump may write to any volume that it mounts. */
 static bool starts_empty(const struct api_cache *cache, const Model__VolumeRecord *record) {
   const Model__VolumeOperation *op = record->operation;
   const Model__Service *loader = api_cache_service(cache, record->project, PB_STR(op->loader), NULL);

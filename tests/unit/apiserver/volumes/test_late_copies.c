@@ -1,51 +1,9 @@
 /* Copies on nodes that return after a recovery. */
-#include "tests/unit/apiserver/volumes/recovery_world.h"
+#include "tests/unit/apiserver/volumes/late_copy_world.h"
 
 #include "common/spec/spec.h"
 #include "orca-apiserver/state/volumes/missing_data.h"
-#include "orca-apiserver/state/volumes/volume_adoption.h"
-#include "orca-apiserver/state/volumes/volume_late_copy.h"
-#include "orca-apiserver/state/volumes/volume_operation.h"
 #include "orca-apiserver/state/volumes/volume_requests.h"
-
-static uint32_t late_number(const struct world *w) {
-  const Model__VolumeCopy *copy = volume_late_copy(&w->api.cache, data(w));
-  return copy ? copy->number : 0;
-}
-
-/* Runs an operation on day 11 that activates the copy, or a new one on the node if `copy` is 0. */
-static void run_operation(struct world *w, Model__VolumeWork work, const char *node, uint32_t copy, bool by_recovery, int64_t backup_ms) {
-  Model__VolumeOperation shared = MODEL__VOLUME_OPERATION__INIT;
-  PB_SET(&shared, backup_ms, backup_ms);
-  PB_SET(&shared, by_recovery, by_recovery);
-  shared.id = TEXT("switch");
-  shared.node = TEXT(node);
-  PB_SET(&shared, work, work);
-
-  struct storec_txn *txn = storec_txn_new();
-  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
-  edit.now_ms = T0 + 11 * DAY;
-  Model__VolumeRecord *record = volume_edit_record(&edit, data(w));
-  Model__VolumeOperation *operation = volume_operation_join(&edit, record, &shared);
-  PB_SET(operation, copy, copy ? copy : volume_add_copy(&edit, record, node, NULL, MODEL__COPY_ROLE__COPY_NEW, "test")->number);
-  PB_SET(operation, phase, MODEL__VOLUME_PHASE__VOLUME_PHASE_FINISH);
-  volume_edit_end(&edit);
-  commit(w, txn);
-
-  struct volume_group group;
-  assert_true(volume_group_find(&w->api.cache, "shop", "switch", &group));
-  txn = storec_txn_new();
-  edit = volume_edit_begin(&w->api.writer, txn, "admin");
-  edit.now_ms = T0 + 11 * DAY;
-  volume_operation_advance(&edit, &group);
-  volume_edit_end(&edit);
-  commit(w, txn);
-  assert_string_equal(volume_home(data(w)), node);
-}
-
-static void switch_to(struct world *w, Model__VolumeWork work, const char *node, uint32_t copy) {
-  run_operation(w, work, node, copy, false, 0);
-}
 
 static void restore_on_n3(struct world *w, uint64_t number) {
   date_after_release(w, 1);
@@ -55,27 +13,6 @@ static void restore_on_n3(struct world *w, uint64_t number) {
 static void restore_on_n1(struct world *w) {
   date_after_release(w, 1);
   switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0);
-}
-
-/* Returns the number that the node's copy gets on day 12. */
-static uint32_t adopt_copy_of(struct world *w, const char *node) {
-  AUTO_PB Model__NodeStatus *status = (void *)pb_clone(&api_cache_node_status(&w->api.cache, node)->base);
-  status->storage->copies[0]->volume = xstrdup("shop/data");
-
-  struct storec_txn *txn = storec_txn_new();
-  struct volume_edit edit = volume_edit_begin(&w->api.writer, txn, "admin");
-  edit.now_ms = T0 + 12 * DAY;
-  volumes_adopt_found(&edit, status);
-  volume_edit_end(&edit);
-  commit(w, txn);
-  return data(w)->last_copy;
-}
-
-/* The node returns with a copy that the record lacks, and that was activated at `ms`. */
-static uint32_t return_with_copy(struct world *w, const char *node, int64_t ms) {
-  put_node(w, node, true, "-9-9-shop.data");
-  report_activation(w, node, ms);
-  return adopt_copy_of(w, node);
 }
 
 static void test_a_copy_that_returns_after_the_hold_can_outdate_the_active_one(void **state) {
@@ -534,111 +471,6 @@ static void test_a_volume_that_the_state_lacked_can_have_a_late_copy(void **stat
   world_free(w);
 }
 
-/* The restored state lacks the volume. A deploy creates it on n1 after the hold. */
-static struct world *deployed_again(void) {
-  struct world *w = held(false);
-  date_after_release(w, 1);
-  api_cache_del(&w->api.cache, KEY_VOLUMES "shop/data");
-  put_node(w, "n1", true, "shop.data");
-  put_volume(w, "data", "", "n1");
-
-  AUTO_PB Model__VolumeRecord *record = (void *)pb_clone(&data(w)->base);
-  PB_SET(record, created_ms, T0 + 10 * DAY + HOUR);
-  PB_SET(record->copies[0], since_ms, record->created_ms);
-  PB_SET(record, last_copy, 1);
-  put(w, KEY_VOLUMES "shop/data", &record->base);
-  return w;
-}
-
-static uint32_t return_with_first_copy(struct world *w) {
-  put_node(w, "n2", true, "shop.data");
-  return adopt_copy_of(w, "n2");
-}
-
-static void test_a_volume_that_is_deployed_again_has_late_copies_until_the_newest_is_active(void **state) {
-  (void)state;
-  for (int source_first = 0; source_first < 2; source_first++) {
-    struct world *w = deployed_again();
-
-    uint32_t first = source_first ? return_with_first_copy(w) : return_with_copy(w, "n3", T0 + 6 * DAY);
-    assert_int_equal(first, 2);
-    assert_int_equal(late_number(w), first);
-    switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, source_first ? "n2" : "n3", first);
-    assert_int_equal(late_number(w), 0);
-
-    uint32_t second = source_first ? return_with_copy(w, "n3", T0 + 6 * DAY) : return_with_first_copy(w);
-    assert_int_equal(second, 3);
-    assert_int_equal(late_number(w), source_first ? second : 0);
-    world_free(w);
-  }
-}
-
-static void test_a_standby_of_a_volume_that_is_deployed_again_does_not_hide_its_source(void **state) {
-  (void)state;
-  struct world *w = deployed_again();
-  put_node(w, "n3", true, "-9-9-shop.data");
-  report_sync(w, "n3", "n2", T0 + 6 * DAY, true);
-  assert_int_equal(adopt_copy_of(w, "n3"), 2);
-  assert_int_equal(late_number(w), 2);
-  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, "n3", 2);
-
-  assert_int_equal(return_with_copy(w, "n2", T0), 3);
-  assert_int_equal(late_number(w), 3);
-  world_free(w);
-}
-
-static void test_a_backup_restored_after_the_second_deploy_hides_only_an_older_standby(void **state) {
-  (void)state;
-  for (int later = 0; later < 2; later++) {
-    struct world *w = deployed_again();
-    run_operation(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0, false, T0 + 5 * DAY);
-
-    put_node(w, "n3", true, "-9-9-shop.data");
-    report_sync(w, "n3", "n2", T0 + (later ? 6 : 4) * DAY, true);
-    uint32_t standby = adopt_copy_of(w, "n3");
-    assert_int_equal(late_number(w), later ? standby : 0);
-
-    uint32_t lost = return_with_copy(w, "n2", T0);
-    assert_int_equal(late_number(w), lost);
-    world_free(w);
-  }
-}
-
-static void test_a_later_copy_without_a_note_is_not_late(void **state) {
-  (void)state;
-  struct world *w = deployed_again();
-  put_node(w, "n3", true, "-9-9-shop.data");
-  assert_int_equal(adopt_copy_of(w, "n3"), 2);
-  assert_int_equal(late_number(w), 0);
-  world_free(w);
-}
-
-static void test_a_volume_that_is_created_long_after_a_recovery_has_only_dated_late_copies(void **state) {
-  (void)state;
-  struct world *w = deployed_again();
-  Model__VolumeRecord record = *data(w);
-  PB_SET(&record, created_ms, T0 + 41 * DAY);
-  put(w, KEY_VOLUMES "shop/data", &record.base);
-
-  assert_int_equal(return_with_first_copy(w), 2);
-  assert_int_equal(late_number(w), 0);
-
-  assert_int_equal(return_with_copy(w, "n3", T0 + 6 * DAY), 3);
-  assert_int_equal(late_number(w), 3);
-  world_free(w);
-}
-
-static void test_a_replaced_copy_of_a_volume_that_is_deployed_again_is_not_late(void **state) {
-  (void)state;
-  struct world *w = deployed_again();
-  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, "n1", 0);
-
-  return_with_copy(w, "n3", T0 + 10 * DAY + 2 * HOUR);
-  assert_null(data(w)->recovery);
-  assert_int_equal(late_number(w), 0);
-  world_free(w);
-}
-
 static void test_the_copy_that_was_active_before_a_move_predates_the_backup_of_its_target(void **state) {
   (void)state;
   for (int moved = 0; moved < 2; moved++) {
@@ -788,12 +620,6 @@ int main(void) {
       cmocka_unit_test(test_only_the_users_choice_dismisses_a_copy_and_only_if_it_was_reachable_before),
       cmocka_unit_test(test_deleting_the_late_copy_dismisses_its_standby),
       cmocka_unit_test(test_a_volume_that_the_state_lacked_can_have_a_late_copy),
-      cmocka_unit_test(test_a_volume_that_is_deployed_again_has_late_copies_until_the_newest_is_active),
-      cmocka_unit_test(test_a_standby_of_a_volume_that_is_deployed_again_does_not_hide_its_source),
-      cmocka_unit_test(test_a_backup_restored_after_the_second_deploy_hides_only_an_older_standby),
-      cmocka_unit_test(test_a_later_copy_without_a_note_is_not_late),
-      cmocka_unit_test(test_a_volume_that_is_created_long_after_a_recovery_has_only_dated_late_copies),
-      cmocka_unit_test(test_a_replaced_copy_of_a_volume_that_is_deployed_again_is_not_late),
       cmocka_unit_test(test_the_copy_that_was_active_before_a_move_predates_the_backup_of_its_target),
       cmocka_unit_test(test_a_copy_that_returns_before_the_choice_ranks_first_if_it_was_activated_last),
       cmocka_unit_test(test_a_rediscovered_copy_is_dated_before_the_copy_that_replaced_it),
