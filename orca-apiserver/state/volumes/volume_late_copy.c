@@ -212,38 +212,32 @@ void volume_record_chosen_data(const struct api_cache *cache, Model__VolumeRecor
     update_recovery(recovery, dated);
 }
 
-/* Returns whether the volume was created after the last recovery, and may therefore replace a volume that the cluster backup lacked. */
+/* Returns whether the volume was created after the last recovery, and may therefore replace a volume that the restored state lacked. */
 static bool may_be_deployed_again(const struct api_cache *cache, const Model__VolumeRecord *record, int64_t released_ms) {
   bool is_temporary = project_is_sandbox(record->project) || api_record(cache, API_PREVIEWS, record->project, NULL);
   return released_ms && record->created_ms >= released_ms && !is_temporary && volume_can_be_superseded(record);
 }
 
-/* Returns whether the note records a standby sync that is older than the backup restored by the volume's last operation. */
-static bool is_sync_before_restored_backup(const Model__VolumeRecord *record, const Model__CopyNote *note) {
-  const Model__VolumeOperation *last = record->last_operation;
-  return !note->activated && last && !*PB_STR(last->error) && note->ms <= last->backup_ms;
-}
-
 void volume_record_missed_recovery(const struct api_cache *cache, Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                                    const Model__CopyNote *note) {
-  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
-  if (record->recovery || !state || !may_be_deployed_again(cache, record, state->released_ms))
+  int64_t released_ms = cluster_released_ms(cache);
+  if (record->recovery || !may_be_deployed_again(cache, record, released_ms))
     return;
-  if (note && (note->ms >= state->released_ms || is_sync_before_restored_backup(record, note)))
+  if (note && note->ms >= released_ms)
     return;
 
   /* A copy without a note has no date. Accept only a first copy, because others may be incomplete, and only if the volume was created soon
    * after the recovery. */
   char first_copy[VOLUME_COPY_MAX];
   volume_plain_copy(first_copy, record->project, record->name);
-  if (!note && (strcmp(copy->name, first_copy) != 0 || record->created_ms - state->released_ms >= REDEPLOY_PERIOD_MS))
+  if (!note && (strcmp(copy->name, first_copy) != 0 || record->created_ms - released_ms >= REDEPLOY_PERIOD_MS))
     return;
 
   bool is_active = copy == volume_current(record);
   Model__VolumeRecovery *recovery = record->recovery = pb_new(&model__volume_recovery__descriptor);
   recovery->node = xstrdup(note ? PB_STR(note->source) : PB_STR(copy->node));
   recovery->copy = xstrdup(first_copy);
-  PB_SET(recovery, ms, state->released_ms);
+  PB_SET(recovery, ms, released_ms);
   PB_SET(recovery, lost, !is_active || (note && !note->activated));
   PB_SET(recovery, used_ms, is_active && note && (note->activated || note->complete) ? note->ms : 0);
 }

@@ -54,21 +54,40 @@ static void test_a_standby_of_a_volume_that_is_deployed_again_does_not_hide_its_
   world_free(w);
 }
 
-static void test_a_backup_restored_after_the_second_deploy_hides_only_an_older_standby(void **state) {
+/* The backup may be of the new, empty volume, or may not contain this volume at all. */
+static void test_a_backup_restored_after_the_second_deploy_hides_no_standby(void **state) {
   (void)state;
-  for (int later = 0; later < 2; later++) {
+  static const int64_t backups_ms[] = {T0 + 3 * DAY, T0 + 5 * DAY, T0 + 10 * DAY + 2 * HOUR};
+
+  for (size_t i = 0; i < sizeof backups_ms / sizeof *backups_ms; i++) {
     struct world *w = deployed_again();
-    run_operation(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0, false, T0 + 5 * DAY);
+    run_operation(w, MODEL__VOLUME_WORK__VOLUME_WORK_RESTORE, "n1", 0, false, backups_ms[i]);
 
     put_node(w, "n3", true, "-9-9-shop.data");
-    report_sync(w, "n3", "n2", T0 + (later ? 6 : 4) * DAY, true);
+    report_sync(w, "n3", "n2", T0 + 4 * DAY, true);
     uint32_t standby = adopt_copy_of(w, "n3");
-    assert_int_equal(late_number(w), later ? standby : 0);
+    assert_int_equal(late_number(w), standby);
 
     uint32_t lost = return_with_copy(w, "n2", T0);
     assert_int_equal(late_number(w), lost);
     world_free(w);
   }
+}
+
+static void test_a_revert_to_an_unreported_copy_keeps_the_replaced_data(void **state) {
+  (void)state;
+  struct world *w = deployed_again();
+  put_node(w, "n3", true, "-9-9-shop.data");
+  uint32_t found = adopt_copy_of(w, "n3");
+  assert_null(data(w)->recovery);
+
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, "n3", found);
+  assert_int_equal(volume_copy(data(w), 1)->role, MODEL__COPY_ROLE__COPY_OLD);
+  assert_int_equal(volume_copy(data(w), 1)->expires_ms, 0);
+
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, "n1", 0);
+  assert_true(volume_copy(data(w), found)->expires_ms > 0);
+  world_free(w);
 }
 
 static void test_a_later_copy_without_a_note_is_not_late(void **state) {
@@ -110,7 +129,8 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_a_volume_that_is_deployed_again_has_late_copies_until_the_newest_is_active),
       cmocka_unit_test(test_a_standby_of_a_volume_that_is_deployed_again_does_not_hide_its_source),
-      cmocka_unit_test(test_a_backup_restored_after_the_second_deploy_hides_only_an_older_standby),
+      cmocka_unit_test(test_a_backup_restored_after_the_second_deploy_hides_no_standby),
+      cmocka_unit_test(test_a_revert_to_an_unreported_copy_keeps_the_replaced_data),
       cmocka_unit_test(test_a_later_copy_without_a_note_is_not_late),
       cmocka_unit_test(test_a_volume_that_is_created_long_after_a_recovery_has_only_dated_late_copies),
       cmocka_unit_test(test_a_replaced_copy_of_a_volume_that_is_deployed_again_is_not_late),
