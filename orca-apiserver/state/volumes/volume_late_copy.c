@@ -220,24 +220,24 @@ static bool may_be_deployed_again(const struct api_cache *cache, const Model__Vo
 
 void volume_record_missed_recovery(const struct api_cache *cache, Model__VolumeRecord *record, const Model__VolumeCopy *copy,
                                    const Model__CopyNote *note) {
-  int64_t released_ms = cluster_released_ms(cache);
-  if (record->recovery || !may_be_deployed_again(cache, record, released_ms))
+  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
+  if (record->recovery || !state || !may_be_deployed_again(cache, record, state->released_ms))
     return;
-  if (note && note->ms >= released_ms)
+  if (note && note->ms >= state->released_ms)
     return;
 
   /* A copy without a note has no date. Accept only a first copy, because others may be incomplete, and only if the volume was created soon
    * after the recovery. */
   char first_copy[VOLUME_COPY_MAX];
   volume_plain_copy(first_copy, record->project, record->name);
-  if (!note && (strcmp(copy->name, first_copy) != 0 || record->created_ms - released_ms >= REDEPLOY_PERIOD_MS))
+  if (!note && (strcmp(copy->name, first_copy) != 0 || record->created_ms - state->released_ms >= REDEPLOY_PERIOD_MS))
     return;
 
   bool is_active = copy == volume_current(record);
   Model__VolumeRecovery *recovery = record->recovery = pb_new(&model__volume_recovery__descriptor);
   recovery->node = xstrdup(note ? PB_STR(note->source) : PB_STR(copy->node));
   recovery->copy = xstrdup(first_copy);
-  PB_SET(recovery, ms, released_ms);
+  PB_SET(recovery, ms, state->released_ms);
   PB_SET(recovery, lost, !is_active || (note && !note->activated));
   PB_SET(recovery, used_ms, is_active && note && (note->activated || note->complete) ? note->ms : 0);
 }

@@ -230,8 +230,3 @@ bool cluster_is_held(const struct api_cache *cache) {
   const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
   return state && state->held_ms;
 }
-
-int64_t cluster_released_ms(const struct api_cache *cache) {
-  const Model__StorageState *state = api_record_at(cache, API_STORAGE, KEY_STORAGE, NULL);
-  return state ? state->released_ms : 0;
-}

@@ -69,7 +69,5 @@ bool volume_has_outlived_node(const struct api_cache *cache, const Model__Volume
 
 /* Whether the cluster was restored and is still held. Agents get no desired state then, and nothing is scheduled. */
 bool cluster_is_held(const struct api_cache *cache);
-/* Returns when the last recovery ended its hold, or 0. */
-int64_t cluster_released_ms(const struct api_cache *cache);
 
 #endif

@@ -205,10 +205,9 @@ static void announce_switch(struct volume_edit *edit, const Model__VolumeRecord 
     volume_edit_event(edit, record, "warn", "volume.reverted", "was reverted to copy %u on %s by %s", op->copy, op->node, PB_STR(op->by));
 }
 
-/* After a recovery, an old copy without an expiry may have writes that the active copy lacks, and vice versa. */
-static bool has_diverged_from(const struct api_cache *cache, const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
-  bool follows_recovery = record->recovery || cluster_released_ms(cache);
-  if (!follows_recovery || !copy || volume_is_placeholder(record))
+/* An old copy without an expiry may have writes that the active copy lacks, and vice versa. */
+static bool has_diverged_from(const Model__VolumeRecord *record, const Model__VolumeCopy *copy) {
+  if (!copy || volume_is_placeholder(record))
     return false;
   return copy->role == MODEL__COPY_ROLE__COPY_OLD && !copy->expires_ms;
 }
@@ -219,7 +218,7 @@ static void replace_current(const struct volume_edit *edit, Model__VolumeRecord 
   const Model__VolumeOperation *op = record->operation;
   bool expires =
       current && op->state_before == MODEL__VOLUME_STATE__VOLUME_READY && !node_is_gone(edit->cache, current->node) && !is_failover(record);
-  bool has_diverged = has_diverged_from(edit->cache, record, volume_copy(record, number));
+  bool has_diverged = has_diverged_from(record, volume_copy(record, number));
 
   if (current && current->number != number && record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
     volume_drop_copy(record, current->number);

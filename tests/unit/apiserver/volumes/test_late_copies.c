@@ -317,6 +317,19 @@ static void test_a_copy_that_a_returned_one_replaces_does_not_expire(void **stat
   world_free(w);
 }
 
+static void test_a_revert_keeps_the_replaced_data_after_a_restore_without_a_hold(void **state) {
+  (void)state;
+  struct world *w = held(true);
+  uint32_t found = return_with_copy(w, "n3", T0 + 6 * DAY);
+  assert_null(data(w)->recovery);
+  assert_int_equal(late_number(w), found);
+
+  switch_to(w, MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH, "n3", found);
+  assert_int_equal(volume_copy(data(w), 1)->role, MODEL__COPY_ROLE__COPY_OLD);
+  assert_int_equal(volume_copy(data(w), 1)->expires_ms, 0);
+  world_free(w);
+}
+
 /* The service also gets the volume `files` on n3. n1 reports an old copy of it that was activated later, beside its copy of `data`. */
 static void link_volume_with_late_copy(struct world *w) {
   const char *toml = "[[service]]\nname = 'db'\nimage = 'x'\nvolumes = ['data:/data', 'files:/files']\n";
@@ -613,6 +626,7 @@ int main(void) {
       cmocka_unit_test(test_only_a_newer_copy_is_late_after_a_revert_to_the_successor_or_its_standby),
       cmocka_unit_test(test_a_revert_on_a_new_server_with_the_lost_name_does_not_hide_a_standby),
       cmocka_unit_test(test_a_copy_that_a_returned_one_replaces_does_not_expire),
+      cmocka_unit_test(test_a_revert_keeps_the_replaced_data_after_a_restore_without_a_hold),
       cmocka_unit_test(test_the_choice_of_a_copy_includes_the_late_copy_of_a_linked_volume),
       cmocka_unit_test(test_the_standby_of_a_kept_volume_is_not_late_after_a_move_or_restore),
       cmocka_unit_test(test_a_move_does_not_hide_a_late_copy),

@@ -61,7 +61,7 @@ function OldCopyActions({ volume, copy }: { readonly volume: Detail; readonly co
   return (
     <>
       <ActionButton role="admin" class="small" run={() => send("POST", "/volumes/{name}/revert", volumeRoute(volume), { copy: copy.number })}
-        question={{ title: `Revert ${id} to an old copy?`, text: <>The volume's services will restart with {which}. The current data is kept for a week as an old copy.</>, button: "Revert to this copy", typedName: id }}>Revert</ActionButton>
+        question={{ title: `Revert ${id} to an old copy?`, text: <>The volume's services will restart with {which}. The current data is kept as an old copy for at least a week.</>, button: "Revert to this copy", typedName: id }}>Revert</ActionButton>
       <ActionButton role="admin" class="small danger" run={() => send("DELETE", "/volumes/{name}", { ...volumeRoute(volume), copy: copy.number })} done="Old copy deleted."
         question={{ title: `Delete an old copy of ${id}?`, text: <>This deletes {which}. The active copy is not affected.</>, button: "Delete copy", typedName: id }}>Delete</ActionButton>
     </>
