@@ -158,12 +158,22 @@ def interrupted_move(company: Company, chance: random.Random) -> None:
     _require_volume_on(company, stream, target)
 
 
+def _unready_members(company: Company) -> list[str]:
+    instances = company.office.query("orcactl inspect shop/db")["instances"]
+    return [f"the member on {instance['node']} is not ready" for instance in instances if not instance["ready"]]
+
+
 @step()
 def interrupted_drill(company: Company, chance: random.Random) -> None:
     pinned = {server.name: len(_streams_on(company, server)) for server in company.state.servers}
     drained = chance.choice([name for name, count in pinned.items() if not count] or list(pinned))
 
+    # A switchover can outlast the members' readiness threshold. A drill that causes one may therefore correctly report the database as unavailable.
     company.ledger.allow_downtime(SWITCHOVER_SECONDS, ORDERS)
+    if _server_of_primary(company).name == drained:
+        company.run("orcactl db switchover shop/db")
+        eventually("all members are ready after a switchover", 120, lambda: _unready_members(company))
+
     drill = _interrupt_operation(company, chance, f"orcactl drill node {drained} --yes", 10, "drill-node")
     checks.require("the drill has the documented result", checks.wrong_drill_result(drill, pinned[drained]))
 
