@@ -40,6 +40,12 @@ def _unhealthy(company: Company) -> list[str]:
     return [] if text.startswith("Healthy") and "deploying" not in text else [text]
 
 
+def _unreplicated_images(company: Company) -> list[str]:
+    """The cluster is healthy while it replaces an image's second copy, but the next step may destroy the first."""
+    return [finding["text"] for finding in company.office.query("orcactl doctor")["findings"]
+            if finding["check"] == "images" and "exists only on" in finding["text"]]
+
+
 def _unserved(company: Company, since: float) -> list[str]:
     served = {(request.stream, request.server) for request in company.ledger.requests if request.sent > since and not request.error}
     return [f"no {stream.name} request succeeds through {server.name}" for stream in STREAMS for server in company.state.dns
@@ -74,6 +80,7 @@ def audit(company: Company, clients: Clients) -> str:
     eventually("the worker and the cron job run", ACTIVITY_SECONDS, lambda: _wrong_background_work(company, began))
     eventually("the help site runs its latest commit", ACTIVITY_SECONDS, lambda: wrong_help_site(company, state.help_version))
     eventually("exactly the current colleagues have access", checks.DETECTION_SECONDS, lambda: team.wrong_access(company))
+    eventually("images are replicated", RECOVERY_SECONDS, lambda: _unreplicated_images(company))
 
     clients.drain()
     lost = {stream.name: _check_data(company, stream) for stream in STATEFUL}
