@@ -168,8 +168,10 @@ def interrupted_drill(company: Company, chance: random.Random) -> None:
     pinned = {server.name: len(_streams_on(company, server)) for server in company.state.servers}
     drained = chance.choice([name for name, count in pinned.items() if not count] or list(pinned))
 
-    # A switchover can outlast the members' readiness threshold. A drill that causes one may therefore correctly report the database as unavailable.
     company.ledger.allow_downtime(SWITCHOVER_SECONDS, ORDERS)
+
+    # Move the PostgreSQL primary off the node first. Otherwise the drill triggers the switchover,
+    # and reports an outage if the database fails its readiness checks during it.
     if _server_of_primary(company).name == drained:
         company.run("orcactl db switchover shop/db")
         eventually("all members are ready after a switchover", 120, lambda: _unready_members(company))

@@ -41,7 +41,7 @@ def _unhealthy(company: Company) -> list[str]:
 
 
 def _unreplicated_images(company: Company) -> list[str]:
-    """The cluster is healthy while it replaces an image's second copy, but the next step may destroy the first."""
+    """`status` reports Healthy during image replication, but the next step may destroy the node with the only copy."""
     return [finding["text"] for finding in company.office.query("orcactl doctor")["findings"]
             if finding["check"] == "images" and "exists only on" in finding["text"]]
 
