@@ -12,6 +12,7 @@ import time
 
 import pytest
 from orca import BIN, Cluster, busybox_image, docker, wait_for
+from ports import free_port
 from proxy_util import Wire
 
 
@@ -21,7 +22,7 @@ def machine_address():
         for address in line.split()[2:]:
             with contextlib.suppress(OSError), socket.socket() as s:
                 s.bind((address.split("/")[0], 0))
-                return s.getsockname()
+                return s.getsockname()[0], free_port()
     pytest.skip("no address of this machine but loopback")
     return None
 

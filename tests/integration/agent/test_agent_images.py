@@ -7,15 +7,14 @@ import subprocess
 
 import pytest
 from agent_node import IMAGE, Agent, docker, make_image, service, wait_for
+from ports import free_port
 from servers.registry import htpasswd_line
 
 
 @pytest.fixture
 def registry(tmp_path):
     make_image()
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        port = s.getsockname()[1]
+    port = free_port()
     (tmp_path / "htpasswd").write_text(htpasswd_line("orca", "se?cret>>~"))
     (tmp_path / "config.yml").write_text(f"""version: 0.1
 storage: {{ filesystem: {{ rootdirectory: {tmp_path}/data }} }}

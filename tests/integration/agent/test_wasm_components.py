@@ -9,6 +9,7 @@ import types
 import pytest
 from components import js_component, python_component
 from orca import APP, BIN, Cluster, wait_for
+from ports import free_port
 from servers.origin import Origin, write_certificate
 from test_wasm import library  # noqa: F401
 
@@ -29,11 +30,6 @@ def ask(address, port, target=None, body=None, **headers):
     connection.request("POST" if body else "GET", "/", body=body, headers=fields)
     reply = connection.getresponse()
     return types.SimpleNamespace(status=reply.status, body=reply.read(), seen=reply.getheader("x-seen"))
-
-
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as s:
-        return s.getsockname()[1]
 
 
 def is_open(port):

@@ -1,6 +1,5 @@
 """Everyday commands on a deployed Compose project: init jobs, orphans, one-off services and the project's directory."""
 import json
-import socket
 import subprocess
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
@@ -9,6 +8,7 @@ import pytest
 from agent_node import IMAGE, make_image
 from earlier_release import programs_of
 from orca import BIN, Cluster, destroy_volumes, docker, wait_for
+from ports import free_port
 
 IDLE = "exec busybox sleep 9999"
 SERVE = "echo up >/index.html; exec httpd -f -p 8080 -h /"
@@ -28,11 +28,6 @@ def c(image):
 
 def box(script=IDLE, **keys):
     return {"image": IMAGE, "command": ["/bin/sh", "-c", script], "stop_grace_period": "0s", "x-orca": {"deploy": {"min_ready": "0s"}}, **keys}
-
-
-def free_port():
-    with socket.create_server(("", 0)) as free:
-        return free.getsockname()[1]
 
 
 def fetch(cluster, port):

@@ -1,9 +1,9 @@
 """docs/reference/deploys.md: a service that was deleted so that its successor could start comes back after a failed deploy."""
 import json
-import socket
 
 import pytest
 from orca import APP, docker, wait_for
+from ports import free_port
 from servers.registry import Registry
 
 pytestmark = pytest.mark.long
@@ -58,8 +58,7 @@ def test_a_compose_service_comes_back_with_its_volume_domain_and_secret(cluster,
 
 def test_a_restored_service_waits_for_its_successor_to_stop(cluster):
     c = cluster
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        port = listener.getsockname()[1]
+    port = free_port()
 
     def service(name, more):
         return f'[[service]]\nname = "{name}"\nimage = "{APP}"\nport = 8080\ndeploy = {{ min_ready = "0s" }}\n{more}\n'

@@ -2,20 +2,14 @@
 import json
 import os
 import pathlib
-import socket
 import subprocess
 
 import pytest
 from agent_node import IMAGE, make_image
 from orca import APP, BIN, ROOT, docker, wait_for
+from ports import free_port
 
 pytestmark = pytest.mark.xdist_group("make-up")  # two clusters that start together choose the same free ports
-
-
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
 
 
 @pytest.fixture

@@ -1,6 +1,5 @@
 """An orca-proxy of its own for a test, with a routes file or a played gateway, and origins whose every byte the test decides."""
 import base64
-import collections
 import contextlib
 import hashlib
 import json
@@ -13,25 +12,13 @@ import tempfile
 import threading
 import time
 
+from ports import free_port
+
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 BIN = pathlib.Path(os.environ.get("ORCA_BIN", ROOT / "build/bin"))
 PROXY = BIN / "orca-proxy"
 MAKE_ROUTES = BIN.parent / "tests/make-routes"
 HOST = "shop.test"
-
-
-RECENT_PORTS = collections.deque(maxlen=100)
-
-
-def free_port(address="127.0.0.1"):
-    """The kernel may return a port again until something binds it."""
-    while True:
-        with socket.socket() as s:
-            s.bind((address, 0))
-            port = s.getsockname()[1]
-        if port not in RECENT_PORTS:
-            RECENT_PORTS.append(port)
-            return port
 
 
 def wait_for(what, timeout=10.0, every=0.01, message="condition"):

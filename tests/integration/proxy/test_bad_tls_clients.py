@@ -11,7 +11,8 @@ import time
 
 import pytest
 from certificates import Authority
-from proxy_util import ROOT, free_port, wait_for, with_gateway
+from ports import free_port
+from proxy_util import ROOT, wait_for, with_gateway
 
 NAME = "localhost"  # wrk asks for the name that it connects to
 IDLE = 10000

@@ -7,6 +7,7 @@ import socket
 import orca
 
 import pytest
+from ports import free_port
 
 IMAGE = f"orca-test/echo:run-{os.getpid()}"
 SPEC = """
@@ -46,8 +47,7 @@ def connected(cluster, port):
 
 @pytest.mark.main("services/networking")
 def test_connections_through_the_port_of_a_node(cluster):
-    with socket.create_server((cluster.address, 0)) as free:
-        port = free.getsockname()[1]
+    port = free_port()
     orca.busybox_image(IMAGE, "sh", "cat", "hostname")
     try:
         cluster.deploy("shop", SPEC.format(image=IMAGE, port=port, replicas=2))
@@ -110,8 +110,7 @@ def ask(cluster, port, text, client):
 
 def test_udp_and_ranges(cluster):
     """Datagrams to a range of ports reach one instance for each client, and another one when that leaves."""
-    with socket.create_server((cluster.address, 0)) as free:
-        port = free.getsockname()[1] // 2 * 2
+    port = free_port(2)
     text = f'''
 [[service]]
 name = "game"

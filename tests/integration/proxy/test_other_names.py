@@ -9,6 +9,7 @@ import pytest
 from certificates import Authority
 from container_probe import APPLETS, service
 from orca import APP, Cluster, busybox_image, docker, wait_for
+from ports import free_port
 
 IMAGE = f"orca-test/other-names:run-{os.getpid()}"
 # Two ports with a page each, and one that sends back what it gets.
@@ -21,8 +22,7 @@ NAMED = f'[[service]]\nname = "named"\nimage = "{APP}"\nport = 8080\ndomain = "n
 def c():
     busybox_image(IMAGE, *APPLETS)
     with Cluster() as cluster:
-        with socket.create_server((cluster.address, 0)) as free:
-            cluster.echo_port = free.getsockname()[1]
+        cluster.echo_port = free_port()
         ports = f'node_ports = ["8080:81", "8443:7", "8443:7/udp", "{cluster.echo_port}:7"]\nport = 80\ndomain = "edge.test"\nvolumes = ["data:/data"]'
         cluster.said = cluster.deploy("shop", service(IMAGE, "edge", ports, SCRIPT) + NAMED).stdout
         yield cluster

@@ -8,7 +8,8 @@ import threading
 import time
 
 import pytest
-from proxy_util import HOST, PROXY, Closed, Origin, Proxy, answering, echo, free_port, wait_for, with_gateway
+from ports import free_port
+from proxy_util import HOST, PROXY, Closed, Origin, Proxy, answering, echo, wait_for, with_gateway
 
 pytestmark = pytest.mark.sanitized
 

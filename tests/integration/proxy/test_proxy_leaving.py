@@ -8,7 +8,8 @@ import threading
 import time
 
 import pytest
-from proxy_util import HOST, Closed, Origin, Rules, Wire, free_port, tunnel, wait_for, with_gateway
+from ports import free_port
+from proxy_util import HOST, Closed, Origin, Rules, Wire, tunnel, wait_for, with_gateway
 
 
 def route(*words):

@@ -7,7 +7,8 @@ import subprocess
 import threading
 import time
 
-from proxy_util import HOST, PROXY, Origin, Proxy, Wire, free_port, tunnel, wait_for
+from ports import free_port
+from proxy_util import HOST, PROXY, Origin, Proxy, Wire, tunnel, wait_for
 
 SECONDS = 5  # of a download, and of what else is long here
 

@@ -1,12 +1,12 @@
 """docs/services/sidecars.md: sidecars share their instance's network, start and stop with it, and outlive a crash of each other."""
 import os
 import re
-import socket
 import subprocess
 import urllib.request
 
 import orca
 import pytest
+from ports import free_port
 
 TOOLS = f"orca-test/pod-tools:run-{os.getpid()}"
 PAGE = (orca.ROOT / "docs/services/sidecars.md").read_text()
@@ -85,9 +85,7 @@ def test_files_are_copied_and_ports_forwarded(pod, tmp_path):
         refused = pod.ctl(*wrong, check=False)
         assert refused.returncode and said in refused.stderr, refused.stderr
 
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
+    port = free_port()
     with subprocess.Popen([str(orca.BIN / "orcactl"), "port-forward", "web", f"{port}:9100"], env=pod.env, stderr=subprocess.PIPE) as forward:
         forward.stderr.readline()
         bodies = [urllib.request.urlopen(f"http://127.0.0.1:{port}/bytes?{size}", timeout=10).read() for size in (10, 5 << 20)]

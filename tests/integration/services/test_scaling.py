@@ -6,6 +6,7 @@ import time
 import pytest
 from agent_node import IMAGE, make_image
 from orca import APP, Loop, wait_for
+from ports import free_port
 from websocket import WebSocket
 
 
@@ -82,9 +83,7 @@ def scalings(cluster):
 @pytest.mark.long
 @pytest.mark.parametrize("kind", ["request", "websocket", "connection"])
 def test_what_is_open_keeps_a_service_awake(cluster, kind):
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
+    port = free_port()
     cluster.deploy("shop", spec("one", '[service.scale]\nmin = 0\nmax = 1\nwake = true\ncooldown = "3s"', f'replicas = "auto"\nnode_port = {port}'))
     wait_for(lambda: not cluster.containers("shop/web"), 30, message="it sleeps")
     before = scalings(cluster)

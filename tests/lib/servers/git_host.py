@@ -9,6 +9,7 @@ import tempfile
 import threading
 
 from orca import wait_for
+from ports import free_port
 
 
 def git(*args, cwd=None):
@@ -159,8 +160,7 @@ class SshServer:
         self.dir = folder / "sshd"
         self.dir.mkdir(mode=0o700)
         pathlib.Path("/run/sshd").mkdir(mode=0o755, exist_ok=True)  # of Debian's sshd, which its service makes
-        with socket.create_server(("127.0.0.1", 0)) as s:
-            self.port = s.getsockname()[1]
+        self.port = free_port()
         (self.dir / "authorized").touch(mode=0o600)
         self.server = None
         self.restart_with_another_key()

@@ -10,6 +10,7 @@ import tempfile
 
 import bcrypt
 from orca import docker, wait_for
+from ports import free_port
 
 
 def htpasswd_line(user: str, password: str) -> str:
@@ -26,8 +27,7 @@ class Registry:
         self.dir = tempfile.TemporaryDirectory(prefix="orca-registry-")
         self.pushed = set()
         folder = pathlib.Path(self.dir.name)
-        with socket.create_server(("127.0.0.1", 0)) as s:
-            self.name = f"127.0.0.1:{s.getsockname()[1]}"
+        self.name = f"127.0.0.1:{free_port()}"
         (folder / "htpasswd").write_text(htpasswd_line(self.user, self.password))
         (folder / "config.yml").write_text(f"""version: 0.1
 storage: {{ filesystem: {{ rootdirectory: {folder}/data }} }}

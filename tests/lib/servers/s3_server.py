@@ -9,6 +9,7 @@ import sys
 import zipfile
 
 from orca import ROOT, wait_for
+from ports import free_port
 
 VERSION = "1.76.1"
 WHEELS = {"x86_64": "639236ca1c8954d51c553ac93496857ca7c9679c99eb75b44c8ff31702f0ad2a", "aarch64": "8724f70c6c7918e1ba3cbf17545abad0e50ca873f09094ca9dbe53db023c01d5"}
@@ -43,9 +44,7 @@ class S3Server:
     def __init__(self, address, folder, key, secret, tls=None):
         """tls: the files of a certificate and its key."""
         self.folder = pathlib.Path(folder)
-        with socket.socket() as free:
-            free.bind((address, 0))
-            self.port = free.getsockname()[1]
+        self.port = free_port()
         self.address, self.endpoint = address, f"{'https' if tls else 'http'}://{address}:{self.port}"
         self.options = ["--cert", str(tls[0]), "--key", str(tls[1])] if tls else []
         self.keys = f"{key},{secret}"
