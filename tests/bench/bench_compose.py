@@ -4,7 +4,6 @@ import json
 import os
 import pathlib
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -15,6 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 
 from figures import median, table  # noqa: E402
 from orca import APP, Cluster, wait_for  # noqa: E402
+from ports import free_port  # noqa: E402
 
 SERVICES = 10
 
@@ -24,14 +24,6 @@ def find_compose():
         if shutil.which(command[0]) and subprocess.run([*command, "version"], capture_output=True, check=False).returncode == 0:
             return command
     return None
-
-
-def free_ports(count):
-    sockets = [socket.create_server(("", 0)) for _ in range(count)]
-    ports = [one.getsockname()[1] for one in sockets]
-    for one in sockets:
-        one.close()
-    return ports
 
 
 def write(path, ports, text):
@@ -80,7 +72,7 @@ def change(path, address, ports, text, apply):
 
 
 def measure(path, address, apply, rounds):
-    ports = free_ports(SERVICES)
+    ports = [free_port() for _ in range(SERVICES)]
     change(path, address, ports, "first", apply)
     runs = [change(path, address, ports, f"text{n}", apply) for n in range(rounds)]
     return {**{key: median([run[key] for run in runs]) for key in ("done_s", "serving_s")},

@@ -6,7 +6,6 @@ import os
 import pathlib
 import re
 import shutil
-import socket
 import struct
 import subprocess
 import sys
@@ -17,15 +16,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 
 from figures import median, require, table  # noqa: E402
 from orca import wait_for  # noqa: E402
+from ports import free_port  # noqa: E402
 from store_group import StoreGroup  # noqa: E402
 
 KINDS = (("writes", 1, 1000), ("writes", 1000, 30000), ("reads", 1000, 60000))
-
-
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
 
 
 def field(number, data):

@@ -12,6 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 
 from figures import cpu_seconds, median, pss_bytes, table  # noqa: E402
 from orca import APP, BIN, ROOT, Cluster, wait_for  # noqa: E402
+from ports import free_port  # noqa: E402
 
 WAT = """(module
   (import "wasi_snapshot_preview1" "fd_write" (func $fd_write (param i32 i32 i32 i32) (result i32)))
@@ -53,8 +54,7 @@ def cpu_of_wasmtime(component, rounds):
     program = shutil.which("wasmtime")
     if not program or not EXAMPLE.exists():
         return None
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    port = free_port()
     with subprocess.Popen([program, "serve", "-S", "cli", *os.environ.get("WASMTIME_FLAGS", "").split(), "--addr", f"127.0.0.1:{port}", component], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as server:
         wait_for(lambda: socket.create_connection(("127.0.0.1", port), 1))
         used = []

@@ -1,7 +1,7 @@
 """Allocates ports for programs that a test starts later.
 
 A port from bind(0) is not safe for that: until the program binds it, the kernel can assign it to another test or to an outgoing connection.
-These ports are below Linux's ephemeral range, and all test processes share one counter, so a port is reused only after all the others."""
+These ports are below Linux's ephemeral range. A user's test processes share one counter, so a port is reused only when the counter wraps."""
 import fcntl
 import os
 import pathlib

@@ -17,7 +17,7 @@ from proxy_util import Wire
 
 
 def machine_address():
-    """An address of this machine that is not loopback, and that no other machine reaches: a bridge's."""
+    """Returns a bridge's address, which is neither loopback nor reachable from other machines, and a free port."""
     for line in subprocess.run(["ip", "-4", "-br", "addr", "show", "type", "bridge"], capture_output=True, text=True, check=False).stdout.splitlines():
         for address in line.split()[2:]:
             with contextlib.suppress(OSError), socket.socket() as s:
@@ -296,8 +296,8 @@ def test_another_address_has_its_certificate_and_what_is_connected_stays(c):
 
 
 def test_what_is_not_ours_and_what_is_taken_is_said(c):
-    with socket.create_server((c.host, 0)) as taken:
-        port = taken.getsockname()[1]
+    port = free_port()
+    with socket.create_server((c.host, port)):
         set_listen(c, f"{c.host}:{c.tls_port}", f"{c.host}:{port}", "192.0.2.7:6880")
         wait_for(lambda: "in use" in c.api("GET", "/api/v1/status").text, message="the fault is told")
         assert ask(c, "/api/v1/nodes").status == 200

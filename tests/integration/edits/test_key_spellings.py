@@ -2,11 +2,12 @@
 import pytest
 from earlier_release import programs_of
 from orca import BIN, Cluster
+from ports import free_port
 from writers import Directory, edit_in_ui, service_text
 
 
 def switch_spelling(cluster, files):
-    port = 23422  # on the cluster's own address
+    port = free_port()
     settings = files.path / "cluster.toml"
     settings.write_text("[backup]\nenabled = false\nretention_days = 30\n")
     files.deploy(service_text({}, f'extra_ports = ["{port}:8080"]\nreadiness = {{ tcp = true, interval_secs = 1 }}'))

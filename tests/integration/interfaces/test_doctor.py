@@ -5,6 +5,7 @@ import socket
 
 import pytest
 from orca import APP, wait_for
+from ports import free_port
 from test_api_tls import machine_address
 
 SPEC = """
@@ -59,8 +60,8 @@ def test_who_has_the_proxys_ports(cluster):
     http, https = cluster.ports["http"], cluster.ports["https"]
     said = texts(doctor(cluster)[1], "well")
     assert f"orca-proxy listens on port {http} for HTTP" in said and any(text.startswith(f"port {https} is free") for text in said), said
-    with socket.create_server((cluster.address, 0)) as taken:
-        port = taken.getsockname()[1]
+    port = free_port()
+    with socket.create_server((cluster.address, port)):
         (cluster.infra / "cluster.toml").write_text(f'[cluster]\nname = "test"\n[proxy]\nhttp_port = {port}\n')
         cluster.ctl("-C", str(cluster.infra), "deploy")
         held = wait_for(lambda: [t for t in texts(doctor(cluster)[1], "wrong") if t.startswith(f"port {port}, which orca-proxy needs for HTTP, is in use by ")], 20, 0.5, "who has it")

@@ -1,4 +1,4 @@
-"""Tests that run in parallel never get the same port, or one that the kernel can assign to another socket."""
+"""Parallel tests get distinct ports below the ephemeral range."""
 import pathlib
 import socket
 import subprocess

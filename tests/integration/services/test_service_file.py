@@ -1,10 +1,9 @@
 """From what people write in a service.toml to the container that Docker runs."""
-import os
 import urllib.request
 
 from orca import APP, wait_for
+from ports import free_port
 
-PORT = 20000 + os.getpid() % 10000
 
 SERVICE = """
 [[service]]
@@ -24,24 +23,25 @@ my-key = "x"
 
 
 def test_a_container_is_what_the_file_says(cluster):
-    said = cluster.deploy("shop", SERVICE % (APP, PORT, PORT + 1, PORT + 5)).stdout
-    assert f" 127.0.0.1:{PORT}\n" in said and f":{PORT + 1}-{PORT + 5}/udp" in said
+    port = free_port(11)
+    said = cluster.deploy("shop", SERVICE % (APP, port, port + 1, port + 5)).stdout
+    assert f" 127.0.0.1:{port}\n" in said and f":{port + 1}-{port + 5}/udp" in said
     container = cluster.containers("shop/web")[0]
     assert container["Config"]["Cmd"] == ["--listen", "${PORT:-8080}"] and container["Config"]["Labels"]["rule"] == "${x}"
     assert {"discovery.type=single-node", "my-key=x"} <= set(container["Config"]["Env"])
     published = container["HostConfig"]["PortBindings"]
-    assert published["8080/tcp"] == [{"HostIp": "127.0.0.1", "HostPort": str(PORT)}]
+    assert published["8080/tcp"] == [{"HostIp": "127.0.0.1", "HostPort": str(port)}]
     node = published["9000/udp"][0]["HostIp"]
-    assert [published[f"{9000 + n}/udp"] for n in range(5)] == [[{"HostIp": node, "HostPort": str(PORT + 1 + n)}] for n in range(5)]
-    assert wait_for(lambda: urllib.request.urlopen(f"http://127.0.0.1:{PORT}/", timeout=5).status) == 200
+    assert [published[f"{9000 + n}/udp"] for n in range(5)] == [[{"HostIp": node, "HostPort": str(port + 1 + n)}] for n in range(5)]
+    assert wait_for(lambda: urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=5).status) == 200
     for host in ("tenants.test", "a.tenants.test", "b.a.tenants.test", "xn--bcher-kva.test"):
         assert cluster.get(host).status == 200, host
     assert cluster.get("xtenants.test").status == 404
     assert "bücher.test" in cluster.ctl("explain", "web").stdout
     # A second one that wants a port of the range finds no node, and says which port.
-    other = SERVICE.replace('"web"', '"other"').replace(".test", ".late") % (APP, PORT + 10, PORT + 5, PORT + 9)
+    other = SERVICE.replace('"web"', '"other"').replace(".test", ".late") % (APP, port + 10, port + 5, port + 9)
     cluster.deploy("late", other, "--no-wait")
-    wait_for(lambda: f"port: {PORT + 5}/udp is in use" in cluster.ctl("explain", "other").stdout)
+    wait_for(lambda: f"port: {port + 5}/udp is in use" in cluster.ctl("explain", "other").stdout)
 
 
 def test_projects_share_a_network_that_is_declared(cluster):
