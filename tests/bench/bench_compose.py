@@ -14,7 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 
 from figures import median, table  # noqa: E402
 from orca import APP, Cluster, wait_for  # noqa: E402
-from ports import free_port  # noqa: E402
+from servers.ports import free_port  # noqa: E402
 
 SERVICES = 10
 

@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 
 from figures import median, require, table  # noqa: E402
 from orca import wait_for  # noqa: E402
-from ports import free_port  # noqa: E402
+from servers.ports import free_port  # noqa: E402
 from store_group import StoreGroup  # noqa: E402
 
 KINDS = (("writes", 1, 1000), ("writes", 1000, 30000), ("reads", 1000, 60000))

@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 
 from figures import cpu_seconds, median, pss_bytes, table  # noqa: E402
 from orca import APP, BIN, ROOT, Cluster, wait_for  # noqa: E402
-from ports import free_port  # noqa: E402
+from servers.ports import free_port  # noqa: E402
 
 WAT = """(module
   (import "wasi_snapshot_preview1" "fd_write" (func $fd_write (param i32 i32 i32 i32) (result i32)))

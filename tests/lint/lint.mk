@@ -35,7 +35,7 @@ lint-blocking: all
 lint-compatibility: $(B)/bin/orcactl $(B)/openapi.json $(B)/tests/spec-reference
 	@tests/python -B tests/compatibility/interface.py check $(B)
 TYPED_PYTHON := tests/lint/blocking.py orcactl/templates/postgres/image/orca_postgres tests/lib/docker_images/debian_image.py tests/lib/docker_images/built_images.py tests/lib/nixpacks.py tests/lint/changed.py tests/lint/links.py tests/lib/servers/hooks.py tests/lib/servers/knot.py tests/lib/node_pair.py tests/lib/nat_router.py tests/lib/docker_images/package_image.py tests/lib/components.py tests/lib/servers/origin.py tests/lib/compose tests/lib/container_probe.py
-TYPED_PYTHON += tests/lib/cleanup/cluster_ledger.py tests/lib/ports.py tests/integration/data/file_trees.py tests/integration/interfaces/test_versions.py docs/site/site_hooks.py examples/guestbook/app.py
+TYPED_PYTHON += tests/lib/cleanup/cluster_ledger.py tests/lib/servers/ports.py tests/integration/data/file_trees.py tests/integration/interfaces/test_versions.py docs/site/site_hooks.py examples/guestbook/app.py
 TYPED_PYTHON += $(wildcard deploy/release/*.py)
 MYPY := tests/python -m mypy --strict --python-version 3.11 # Debian 12's
 lint-python:

@@ -19,8 +19,8 @@ sys.path[:0] = [str(ROOT / "tests/bench"), str(ROOT / "tests/lib")]
 
 from earlier_release import program_of  # noqa: E402
 from figures import require, run_seconds, sleeps, table  # noqa: E402
-from ports import free_port  # noqa: E402
 from rounds import interleave, medians, print_targets, ratio, take_turns, target, text  # noqa: E402
+from servers.ports import free_port  # noqa: E402
 
 BUILD = pathlib.Path(os.environ.get("ORCA_BIN", ROOT / "build/bin")).parent
 PREVIOUS_RELEASE = "2da409d9"

@@ -12,8 +12,8 @@ import time
 
 import pytest
 from orca import BIN, Cluster, busybox_image, docker, wait_for
-from ports import free_port
 from proxy_util import Wire
+from servers.ports import free_port
 
 
 def machine_address():

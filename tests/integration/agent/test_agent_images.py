@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 from agent_node import IMAGE, Agent, docker, make_image, service, wait_for
-from ports import free_port
+from servers.ports import free_port
 from servers.registry import htpasswd_line
 
 

@@ -9,8 +9,8 @@ import types
 import pytest
 from components import js_component, python_component
 from orca import APP, BIN, Cluster, wait_for
-from ports import free_port
 from servers.origin import Origin, write_certificate
+from servers.ports import free_port
 from test_wasm import library  # noqa: F401
 
 pytestmark = [pytest.mark.long, pytest.mark.xdist_group("wasm-components"), pytest.mark.timeout(900)]  # compiling may take 600 s

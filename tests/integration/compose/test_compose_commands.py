@@ -8,7 +8,7 @@ import pytest
 from agent_node import IMAGE, make_image
 from earlier_release import programs_of
 from orca import BIN, Cluster, destroy_volumes, docker, wait_for
-from ports import free_port
+from servers.ports import free_port
 
 IDLE = "exec busybox sleep 9999"
 SERVE = "echo up >/index.html; exec httpd -f -p 8080 -h /"

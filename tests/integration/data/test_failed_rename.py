@@ -3,7 +3,7 @@ import json
 
 import pytest
 from orca import APP, docker, wait_for
-from ports import free_port
+from servers.ports import free_port
 from servers.registry import Registry
 
 pytestmark = pytest.mark.long

@@ -2,7 +2,7 @@
 import pytest
 from earlier_release import programs_of
 from orca import BIN, Cluster
-from ports import free_port
+from servers.ports import free_port
 from writers import Directory, edit_in_ui, service_text
 
 

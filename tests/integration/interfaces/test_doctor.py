@@ -5,7 +5,7 @@ import socket
 
 import pytest
 from orca import APP, wait_for
-from ports import free_port
+from servers.ports import free_port
 from test_api_tls import machine_address
 
 SPEC = """

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 from agent_node import IMAGE, make_image
 from orca import APP, BIN, ROOT, docker, wait_for
-from ports import free_port
+from servers.ports import free_port
 
 pytestmark = pytest.mark.xdist_group("make-up")  # two clusters that start together choose the same free ports
 

@@ -5,9 +5,9 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-import ports
 import pytest
-from ports import free_port
+from servers import ports
+from servers.ports import free_port
 
 
 def allocate_pairs_in_a_process(count):

@@ -12,7 +12,7 @@ import tempfile
 import threading
 import time
 
-from ports import free_port
+from servers.ports import free_port
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 BIN = pathlib.Path(os.environ.get("ORCA_BIN", ROOT / "build/bin"))

@@ -11,8 +11,8 @@ import time
 
 import pytest
 from certificates import Authority
-from ports import free_port
 from proxy_util import ROOT, wait_for, with_gateway
+from servers.ports import free_port
 
 NAME = "localhost"  # wrk asks for the name that it connects to
 IDLE = 10000

@@ -7,7 +7,7 @@ import socket
 import orca
 
 import pytest
-from ports import free_port
+from servers.ports import free_port
 
 IMAGE = f"orca-test/echo:run-{os.getpid()}"
 SPEC = """

@@ -9,7 +9,7 @@ import pytest
 from certificates import Authority
 from container_probe import APPLETS, service
 from orca import APP, Cluster, busybox_image, docker, wait_for
-from ports import free_port
+from servers.ports import free_port
 
 IMAGE = f"orca-test/other-names:run-{os.getpid()}"
 # Two ports with a page each, and one that sends back what it gets.

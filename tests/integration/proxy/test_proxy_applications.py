@@ -12,8 +12,8 @@ import time
 import grpc
 import pytest
 from certificates import Authority
-from ports import free_port
 from proxy_util import HOST, Origin, Proxy, Rules, tunnel, wait_for, with_gateway
+from servers.ports import free_port
 
 pytestmark = pytest.mark.sanitized
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"

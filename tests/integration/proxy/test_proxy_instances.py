@@ -8,8 +8,8 @@ import threading
 import time
 
 import pytest
-from ports import free_port
 from proxy_util import HOST, PROXY, Closed, Origin, Proxy, answering, echo, wait_for, with_gateway
+from servers.ports import free_port
 
 pytestmark = pytest.mark.sanitized
 

@@ -8,8 +8,8 @@ import threading
 import time
 
 import pytest
-from ports import free_port
 from proxy_util import HOST, Closed, Origin, Rules, Wire, tunnel, wait_for, with_gateway
+from servers.ports import free_port
 
 
 def route(*words):

@@ -7,8 +7,8 @@ import subprocess
 import threading
 import time
 
-from ports import free_port
 from proxy_util import HOST, PROXY, Origin, Proxy, Wire, tunnel, wait_for
+from servers.ports import free_port
 
 SECONDS = 5  # of a download, and of what else is long here
 

@@ -6,7 +6,7 @@ import urllib.request
 
 import orca
 import pytest
-from ports import free_port
+from servers.ports import free_port
 
 TOOLS = f"orca-test/pod-tools:run-{os.getpid()}"
 PAGE = (orca.ROOT / "docs/services/sidecars.md").read_text()

@@ -6,7 +6,7 @@ import time
 import pytest
 from agent_node import IMAGE, make_image
 from orca import APP, Loop, wait_for
-from ports import free_port
+from servers.ports import free_port
 from websocket import WebSocket
 
 

@@ -2,7 +2,7 @@
 import urllib.request
 
 from orca import APP, wait_for
-from ports import free_port
+from servers.ports import free_port
 
 
 SERVICE = """

@@ -9,7 +9,7 @@ import tempfile
 import threading
 
 from orca import wait_for
-from ports import free_port
+from servers.ports import free_port
 
 
 def git(*args, cwd=None):

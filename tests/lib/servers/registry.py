@@ -10,7 +10,7 @@ import tempfile
 
 import bcrypt
 from orca import docker, wait_for
-from ports import free_port
+from servers.ports import free_port
 
 
 def htpasswd_line(user: str, password: str) -> str:

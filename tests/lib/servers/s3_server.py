@@ -9,7 +9,7 @@ import sys
 import zipfile
 
 from orca import ROOT, wait_for
-from ports import free_port
+from servers.ports import free_port
 
 VERSION = "1.76.1"
 WHEELS = {"x86_64": "639236ca1c8954d51c553ac93496857ca7c9679c99eb75b44c8ff31702f0ad2a", "aarch64": "8724f70c6c7918e1ba3cbf17545abad0e50ca873f09094ca9dbe53db023c01d5"}
