@@ -128,7 +128,7 @@ def check_rerun(server: BareServer, repo: PackageRepo, released: PackageRepo, fi
     assert "orcactl node address 192.0.2.1" in server.sh("! orcactl init --address 192.0.2.1 2>&1")
     assert state() == before
 
-    server.sh("systemctl stop orca-master.target")
+    server.sh("systemctl stop orca-master.target orca-apiserver")
     assert "orca is stopped" in install(server, repo, status=1)
     assert server.pid("apiserver") == 0
 
