@@ -170,8 +170,8 @@ def interrupted_drill(company: Company, chance: random.Random) -> None:
 
     company.ledger.allow_downtime(SWITCHOVER_SECONDS, ORDERS)
 
-    # Move the PostgreSQL primary off the node first. Otherwise the drill triggers the switchover,
-    # and reports an outage if the database fails its readiness checks during that switchover.
+    # Move the PostgreSQL primary off the node before the drill drains it. Otherwise the drain triggers a switchover,
+    # which can fail the database's readiness checks and make the drill report an outage.
     if _server_of_primary(company).name == drained:
         company.run("orcactl db switchover shop/db")
         eventually("all members are ready after a switchover", 120, lambda: _unready_members(company))

@@ -5,10 +5,11 @@ import pathlib
 import subprocess
 import time
 
-from bench_proxy import BUILD, command_line, free_port
+from bench_proxy import BUILD, command_line
 from bench_tls import NAME, PEERS, Tls, duration, h2load, succeeded
 from figures import median, require, run_seconds, table
 from rounds import interleave, medians, ratio, ratio_to_best, target, text
+from servers.ports import free_port
 
 MESSAGE = b"\0\0\0\0\5\n\3abc"  # one gRPC message
 

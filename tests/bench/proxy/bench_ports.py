@@ -6,8 +6,9 @@ import pathlib
 import subprocess
 import time
 
-from bench_proxy import BUILD, NODE, Bench, children, free_port
+from bench_proxy import BUILD, NODE, Bench, children
 from figures import median, require, run_seconds, table
+from servers.ports import free_port
 
 DATAGRAM = 1200
 HAPROXY = """global

@@ -9,10 +9,11 @@ import re
 import subprocess
 import time
 
-from bench_proxy import BUILD, CONNECTIONS, HAPROXY, NGINX, Bench, command_line, family, free_port
+from bench_proxy import BUILD, CONNECTIONS, HAPROXY, NGINX, Bench, command_line, family
 from certificates import Authority
 from figures import median, pss_bytes, require, run_seconds, table
 from rounds import interleave, medians, ratio, ratio_to_best, spread, target, text
+from servers.ports import free_port
 
 NAME = "localhost"  # h2load finds it, and asks for it by SNI
 PEERS = ["haproxy", "nginx"]

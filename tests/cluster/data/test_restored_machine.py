@@ -87,7 +87,7 @@ def test_the_master_is_lost_and_a_worker_keeps_its_volume():
         key = n1.sh("orcactl backup key 2>&1").split()[0]
         n2.write(f"{volume(n2, 'files')}/words", "living")
         running = n2.sh("docker ps -q --filter label=orca.service=files")
-        n1.sh("systemctl stop orca-master.target 'orca-*.service'")  # systemctl waits only for the units that it is given
+        n1.sh("systemctl stop orca-master.target 'orca-*.service'")  # stopping only the target does not wait for its services
         n1.sh("rm -rf /etc/orca/* /var/lib/orca/* /root/.orca && docker rm -f $(docker ps -aq) && docker volume rm $(docker volume ls -q)")
         restore, = command_blocks("cluster/recovery.md", "The only master is lost, and workers still run")
         done = n1.run("sh", "-c", restore, data=key.encode(), check=False, timeout=200)
