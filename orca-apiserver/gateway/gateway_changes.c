@@ -373,6 +373,7 @@ void gateway_changed(struct gateway *g, enum api_kind kind, const char *key, con
   case API_NODE_STATUS:
     correct_status(g, (const Model__NodeStatus *)(const void *)now);
     follow_suspicion(g, (const void *)old, (const void *)now);
+    gw_schedule_check(g, gw_node_timeouts_follow_status(&g->lost, (const void *)old, (const void *)now));
     /* Draining does not wait for the proxy of a lost machine. */
     g->changes.check_drains |= g->changes.draining.count != 0;
     if (strcmp(wireguard_key(old), wireguard_key(now)) == 0 && overlay_mtu(old) == overlay_mtu(now))

@@ -194,6 +194,74 @@ static void a_living_masters_link_to_its_own_agent_counts(void **state) {
   assert_true(api_report_batch_is_empty(&l->round));
 }
 
+/* Another master stores the node as ready. Returns the time of the next check. */
+static int64_t store_ready(struct lost_world *l, const char *name, Model__NodeState old_state) {
+  Model__NodeStatus old = MODEL__NODE_STATUS__INIT;
+  PB_SET(&old, state, old_state);
+
+  put_node(l, name, MODEL__NODE_STATE__NODE_READY);
+  return gw_node_timeouts_follow_status(&l->lost, &old, api_cache_node_status(&l->w->api.cache, name));
+}
+
+static void a_timeout_does_not_expire_between_a_ready_status_and_its_link(void **state) {
+  struct lost_world *l = *state;
+  put_node(l, "n3", MODEL__NODE_STATE__NODE_UNREACHABLE);
+  put_link(l, "n3", "n2", false, true);
+  gw_node_timeouts_start(&l->lost, "n3");
+
+  pass(l, NS_PER_SEC - 1);
+  store_ready(l, "n3", MODEL__NODE_STATE__NODE_UNREACHABLE);
+  pass(l, 1);
+  gw_node_timeouts_check(&l->lost, &l->round);
+  assert_true(api_report_batch_is_empty(&l->round));
+
+  put_link(l, "n3", "n2", true, true);
+  pass(l, NS_PER_SEC);
+  assert_int_equal(gw_node_timeouts_check(&l->lost, &l->round), INT64_MAX);
+  assert_true(api_report_batch_is_empty(&l->round));
+}
+
+static void a_ready_node_whose_link_is_never_stored_times_out(void **state) {
+  struct lost_world *l = *state;
+  assert_int_equal(store_ready(l, "n3", MODEL__NODE_STATE__NODE_UNREACHABLE), now_ns + NS_PER_SEC);
+
+  pass(l, NS_PER_SEC);
+  gw_node_timeouts_check(&l->lost, &l->round);
+  assert_true(marks_unreachable(l, "n3"));
+}
+
+/* Otherwise this master would mark it unreachable again after every correction. */
+static void a_master_that_reports_its_own_node_ready_stays_ready(void **state) {
+  struct lost_world *l = *state;
+  put_link(l, "n2", "n2", true, true);
+  store_ready(l, "n2", MODEL__NODE_STATE__NODE_UNREACHABLE);
+
+  pass(l, NS_PER_SEC);
+  assert_int_equal(gw_node_timeouts_check(&l->lost, &l->round), INT64_MAX);
+  assert_true(api_report_batch_is_empty(&l->round));
+}
+
+static void a_late_ready_status_does_not_hide_a_failed_master(void **state) {
+  struct lost_world *l = *state;
+  put_link(l, "n2", "n2", true, true);
+  gw_node_timeouts_start(&l->lost, "n2");
+  store_ready(l, "n2", MODEL__NODE_STATE__NODE_UNREACHABLE);
+
+  pass(l, NS_PER_SEC);
+  gw_node_timeouts_check(&l->lost, &l->round);
+  assert_true(marks_unreachable(l, "n2"));
+}
+
+static void other_status_changes_do_not_restart_the_timeout(void **state) {
+  struct lost_world *l = *state;
+  int64_t at = gw_node_timeouts_start(&l->lost, "n3");
+
+  pass(l, NS_PER_SEC - 1);
+  store_ready(l, "n3", MODEL__NODE_STATE__NODE_READY);
+  gw_node_timeouts_follow_status(&l->lost, api_cache_node_status(&l->w->api.cache, "n3"), NULL);
+  assert_int_equal(gw_node_timeouts_check(&l->lost, &l->round), at);
+}
+
 /* An earlier process of this master may have left records. */
 static void own_records_do_not_count(void **state) {
   struct lost_world *l = *state;
@@ -236,6 +304,11 @@ int main(void) {
       T(a_node_that_another_master_has_is_not_lost),
       T(a_dead_masters_link_to_its_own_machine_does_not_count),
       T(a_living_masters_link_to_its_own_agent_counts),
+      T(a_timeout_does_not_expire_between_a_ready_status_and_its_link),
+      T(a_ready_node_whose_link_is_never_stored_times_out),
+      T(a_master_that_reports_its_own_node_ready_stays_ready),
+      T(a_late_ready_status_does_not_hide_a_failed_master),
+      T(other_status_changes_do_not_restart_the_timeout),
       T(own_records_do_not_count),
       T(a_second_machine_with_the_same_key_is_recognized),
   };
