@@ -213,12 +213,11 @@ static bool has_diverged_from(const Model__VolumeRecord *record, const Model__Vo
 }
 
 /* A replaced copy does not expire if it was unreachable or has diverged, because it may have the newest data. */
-static void replace_current(const struct volume_edit *edit, Model__VolumeRecord *record, uint32_t number) {
+static void replace_current(const struct volume_edit *edit, Model__VolumeRecord *record, uint32_t number, bool has_diverged) {
   const Model__VolumeCopy *current = volume_current(record);
   const Model__VolumeOperation *op = record->operation;
   bool expires =
       current && op->state_before == MODEL__VOLUME_STATE__VOLUME_READY && !node_is_gone(edit->cache, current->node) && !is_failover(record);
-  bool has_diverged = has_diverged_from(record, volume_copy(record, number));
 
   if (current && current->number != number && record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH)
     volume_drop_copy(record, current->number);
@@ -269,12 +268,15 @@ static void switch_copies(struct volume_edit *edit, const struct volume_group *g
     uint32_t next = op->into ? op->into : op->copy;
     record_replacement(edit->cache, record, edit->now_ms);
     rollback_members_mark_copy(record, next);
+
+    bool has_diverged = has_diverged_from(record, volume_copy(record, op->copy));
     update_placeholder(record, next);
-    replace_current(edit, record, next);
+    replace_current(edit, record, next, has_diverged);
     if (op->saved)
-      volume_set_replaced(edit, record, op->saved, op->id, true);
+      volume_set_replaced(edit, record, op->saved, op->id, !has_diverged);
     if (op->undo)
       keep_for_undo(record, op->saved ? op->saved : volume_current(group->records[i])->number);
+
     discard_new_copies(edit, record); /* what was written back */
     if (record->storage == MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH && op->work == MODEL__VOLUME_WORK__VOLUME_WORK_SWITCH && !op->into)
       PB_SET(record, unwritten, true); /* after a reset, the node may create the directory */

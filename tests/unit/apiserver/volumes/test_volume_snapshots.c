@@ -348,6 +348,42 @@ static void a_committed_write_back_cannot_be_aborted(void **state) {
   EXPECT_SNAPSHOT("undo", COMPLETE);
 }
 
+/* Reverts a host path to an old copy of its content. Returns the copy that keeps the replaced content. */
+static const Model__VolumeCopy *revert_host_path(bool old_copy_expires) {
+  put_user("web", 1, "mounts = [{ source = '/srv', target = '/srv', read_only = false }]");
+  put_volume(":srv", "", "n2", MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH);
+
+  Model__VolumeRecord *record = volume_edit_record(begin(), volume(":srv"));
+  Model__VolumeCopy *old = volume_add_copy(&edit, record, "n2", NULL, ROLE(NEW), "the replaced content");
+  uint32_t number = old->number;
+  PB_SET(old, content_only, true);
+  volume_set_role(&edit, record, number, ROLE(OLD), old_copy_expires);
+  commit();
+  complete_tasks();
+
+  assert_int_equal(volume_begin_revert(begin(), volume(":srv"), "r", number, &err), 0);
+  commit();
+  uint32_t saved = volume(":srv")->operation->saved;
+  for (int round = 0; volume(":srv")->operation; round++) {
+    assert_true(round < 10);
+    complete_tasks();
+  }
+
+  const Model__VolumeCopy *replaced = volume_copy(volume(":srv"), saved);
+  assert_int_equal(replaced->role, ROLE(OLD));
+  return replaced;
+}
+
+static void the_content_that_a_write_back_replaces_expires(void **state) {
+  (void)state;
+  assert_int_not_equal(revert_host_path(true)->expires_ms, 0);
+}
+
+static void the_content_that_a_diverged_copy_replaces_does_not_expire(void **state) {
+  (void)state;
+  assert_int_equal(revert_host_path(false)->expires_ms, 0);
+}
+
 static void replicas_start_empty_but_never_all_members(void **state) {
   (void)state;
   put_members();
@@ -585,6 +621,8 @@ int main(void) {
       TEST(a_rollback_waits_for_a_restarted_agent_and_switches_all_volumes),
       TEST(a_failure_on_one_node_leaves_all_volumes_unchanged),
       TEST(a_committed_write_back_cannot_be_aborted),
+      TEST(the_content_that_a_write_back_replaces_expires),
+      TEST(the_content_that_a_diverged_copy_replaces_does_not_expire),
       TEST(a_replica_without_space_fails_the_rollback_before_anything_stops),
       TEST(an_undo_survives_the_loss_of_one_replica),
       TEST(an_undo_needs_the_primary_and_all_other_volumes),
