@@ -60,7 +60,7 @@ def serves(c, server):
 
 def purge(c):
     for s in c.all:
-        s.sh("systemctl stop orca-master.target orca-worker.target; docker ps -aq | xargs -r docker rm -f", check=False)
+        s.sh("systemctl stop orca-master.target orca-worker.target orca-agent; docker ps -aq | xargs -r docker rm -f", check=False)
         s.sh("[ ! -e /etc/orca ] || dpkg --purge orca-master orca-worker orca-common; rm -rf /root/.orca")
         wait_for(lambda s=s: not s.sh("ss -Hltn 'sport = :80'"), 60, every=0.2, message="the proxy has ended")
     shutil.rmtree(c.own.home, ignore_errors=True)
