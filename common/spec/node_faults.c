@@ -5,12 +5,12 @@
 #include "common/bus/pb.h"
 #include "common/spec/spec_units.h"
 
-static bool is_ready(const Model__NodeStatus *status) {
+bool node_status_is_ready(const Model__NodeStatus *status) {
   return status && PB_GET(status, state, MODEL__NODE_STATE__NODE_UNREACHABLE) == MODEL__NODE_STATE__NODE_READY;
 }
 
 bool node_machine_is_lost(const Model__NodeStatus *status) {
-  return status && !is_ready(status) && !PB_GET(status, machine_answers, false);
+  return status && !node_status_is_ready(status) && !PB_GET(status, machine_answers, false);
 }
 
 /* peer NULL: any. */
@@ -30,7 +30,7 @@ static const Model__NodeFault *outside_overlay(const Model__NodeStatus *status) 
 /* The other end of a broken path; NULL: the fault is another, or that node's state explains it. */
 static const Model__NodeStatus *other_end(const Model__NodeFault *fault, const struct node_statuses *all) {
   const Model__NodeStatus *peer = fault->kind == MODEL__NODE_FAULT_KIND__FAULT_PATH ? all->find(all->arg, PB_STR(fault->peer)) : NULL;
-  if (!is_ready(peer) || PB_GET(peer, suspected, false))
+  if (!node_status_is_ready(peer) || PB_GET(peer, suspected, false))
     return NULL;
   return outside_overlay(peer) ? NULL : peer;
 }
@@ -58,7 +58,7 @@ static const Model__NodeFault *cut_off(const Model__NodeStatus *status, const st
 }
 
 const Model__NodeFault *node_fault_to_avoid(const Model__NodeStatus *status, const struct node_statuses *all) {
-  if (!is_ready(status))
+  if (!node_status_is_ready(status))
     return NULL;
   const Model__NodeFault *fault = outside_overlay(status);
   if (!fault)
@@ -77,12 +77,12 @@ bool node_lacks_docker_chains(const Model__NodeStatus *status) {
 }
 
 bool node_fault_is_shown(const Model__NodeStatus *status, const Model__NodeFault *fault, const struct node_statuses *all) {
-  if (!is_ready(status))
+  if (!node_status_is_ready(status))
     return false;
 
   /* After an agent restart, an earlier path fault has the kind FAULT_UNKNOWN. Hide it unless its peer is ready. */
   if (fault->kind == MODEL__NODE_FAULT_KIND__FAULT_UNKNOWN && spec_name_valid(PB_STR(fault->peer)))
-    return is_ready(all->find(all->arg, fault->peer));
+    return node_status_is_ready(all->find(all->arg, fault->peer));
 
   if (fault->kind != MODEL__NODE_FAULT_KIND__FAULT_PATH)
     return true;

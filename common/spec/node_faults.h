@@ -21,6 +21,8 @@ bool node_lacks_docker_chains(const Model__NodeStatus *status); /* status may be
 /* Whether people are told of this fault of the node: not of a path to a node that is unreachable or to blame for it. */
 bool node_fault_is_shown(const Model__NodeStatus *status, const Model__NodeFault *fault, const struct node_statuses *all);
 
+bool node_status_is_ready(const Model__NodeStatus *status); /* status may be NULL */
+
 /* Whether none of its daemons is connected to any master. status may be NULL: it has not reported yet. */
 bool node_machine_is_lost(const Model__NodeStatus *status);
 

@@ -6,6 +6,8 @@
 #include "common/bus/pb.h"
 #include "common/log.h"
 #include "common/mutant.h"
+#include "common/spec/node_faults.h"
+#include "orca-apiserver/gateway/gateway_links.h"
 #include "orca-apiserver/gateway/node_links.h"
 #include "orca-apiserver/rest/api.h"
 
@@ -48,28 +50,16 @@ uint32_t gw_long_heartbeat_ms(const struct api *api) {
   return ms <= 1000 ? 0 : ms < BUS_HEARTBEAT_MAX_MS ? (uint32_t)ms : BUS_HEARTBEAT_MAX_MS;
 }
 
-/* Daemons wait up to one heartbeat interval before they reconnect. */
-static int64_t reconnect_grace(const struct gw_node_timeouts *lost) {
-  return 2 * NS_PER_MS * gw_long_heartbeat_ms(lost->api);
-}
-
 int64_t gw_node_timeouts_start(struct gw_node_timeouts *lost, const char *node) {
-  return start(lost, node, reconnect_grace(lost), true);
-}
-
-static bool is_ready(const Model__NodeStatus *status) {
-  return status && status->state == MODEL__NODE_STATE__NODE_READY;
+  return start(lost, node, 2 * NS_PER_MS * gw_long_heartbeat_ms(lost->api), true); /* daemons wait up to one before they reconnect */
 }
 
 int64_t gw_node_timeouts_follow_status(struct gw_node_timeouts *lost, const Model__NodeStatus *old, const Model__NodeStatus *now) {
-  if (is_ready(old) || !is_ready(now) || gw_peers_have(lost->peers, GW_AGENT, PB_STR(now->name)))
+  bool has_other_masters = lost->api->cache.tables[API_MASTERS].count > 1;
+  if (!has_other_masters || node_status_is_ready(old) || !node_status_is_ready(now))
     return INT64_MAX;
 
-  const struct gw_node_timeout *running = api_smap_get(&lost->nodes, PB_STR(now->name));
-  if (running)
-    return start(lost, PB_STR(now->name), running->grace, running->lost);
-
-  return start(lost, PB_STR(now->name), reconnect_grace(lost), false);
+  return start(lost, PB_STR(now->name), GW_LINKS_TTL, false);
 }
 
 static bool is_connected(const struct gw_node_timeouts *lost, enum gw_role role, const char *node, bool disconnected) {

@@ -5,6 +5,7 @@
 
 #include "common/alloc.h"
 #include "common/bus/pb.h"
+#include "common/spec/node_faults.h"
 
 struct api_records api_records_with_sandboxes(const struct api_cache *cache, enum api_kind kind) {
   struct api_records records = {0};
@@ -99,8 +100,7 @@ const Model__ClusterSpec *api_settings(const struct api_cache *cache) {
 }
 
 bool api_node_is_ready(const struct api_cache *cache, const char *name) {
-  const Model__NodeStatus *status = api_cache_node_status(cache, PB_STR(name));
-  return status && status->state == MODEL__NODE_STATE__NODE_READY;
+  return node_status_is_ready(api_cache_node_status(cache, PB_STR(name)));
 }
 
 void api_put_at(struct storec_txn *txn, const char *key, uint64_t mod, const ProtobufCMessage *record) {

@@ -1,4 +1,5 @@
 /* Nodes become unreachable when their agent has been disconnected too long. */
+#include "orca-apiserver/gateway/gateway_links.h"
 #include "orca-apiserver/gateway/gateway_node_timeouts.h"
 #include "tests/unit/apiserver/world.h"
 
@@ -194,7 +195,23 @@ static void a_living_masters_link_to_its_own_agent_counts(void **state) {
   assert_true(api_report_batch_is_empty(&l->round));
 }
 
-/* Another master stores the node as ready. Returns the time of the next check. */
+static void put_master(struct lost_world *l, const char *name) {
+  char key[KEY_MAX];
+  Model__Master master = MODEL__MASTER__INIT;
+  master.name = TEXT(name);
+
+  key_named(key, KEY_MASTERS, name);
+  put(l->w, key, &master.base);
+}
+
+static int setup_masters(void **state) {
+  setup(state);
+  put_master(*state, "n1");
+  put_master(*state, "n2");
+  return 0;
+}
+
+/* Stores the node as ready. Returns the time of the next check. */
 static int64_t store_ready(struct lost_world *l, const char *name, Model__NodeState old_state) {
   Model__NodeStatus old = MODEL__NODE_STATUS__INIT;
   PB_SET(&old, state, old_state);
@@ -211,45 +228,44 @@ static void a_timeout_does_not_expire_between_a_ready_status_and_its_link(void *
 
   pass(l, NS_PER_SEC - 1);
   store_ready(l, "n3", MODEL__NODE_STATE__NODE_UNREACHABLE);
-  pass(l, 1);
+  pass(l, GW_LINKS_TTL - 1);
   gw_node_timeouts_check(&l->lost, &l->round);
   assert_true(api_report_batch_is_empty(&l->round));
 
   put_link(l, "n3", "n2", true, true);
-  pass(l, NS_PER_SEC);
+  pass(l, 1);
   assert_int_equal(gw_node_timeouts_check(&l->lost, &l->round), INT64_MAX);
   assert_true(api_report_batch_is_empty(&l->round));
 }
 
 static void a_ready_node_whose_link_is_never_stored_times_out(void **state) {
   struct lost_world *l = *state;
-  assert_int_equal(store_ready(l, "n3", MODEL__NODE_STATE__NODE_UNREACHABLE), now_ns + NS_PER_SEC);
+  assert_int_equal(store_ready(l, "n3", MODEL__NODE_STATE__NODE_UNREACHABLE), now_ns + GW_LINKS_TTL);
 
-  pass(l, NS_PER_SEC);
+  pass(l, GW_LINKS_TTL);
   gw_node_timeouts_check(&l->lost, &l->round);
   assert_true(marks_unreachable(l, "n3"));
 }
 
-/* Otherwise this master would mark it unreachable again after every correction. */
 static void a_master_that_reports_its_own_node_ready_stays_ready(void **state) {
   struct lost_world *l = *state;
+  gw_node_timeouts_start(&l->lost, "n2");
   put_link(l, "n2", "n2", true, true);
   store_ready(l, "n2", MODEL__NODE_STATE__NODE_UNREACHABLE);
 
-  pass(l, NS_PER_SEC);
+  pass(l, GW_LINKS_TTL);
   assert_int_equal(gw_node_timeouts_check(&l->lost, &l->round), INT64_MAX);
   assert_true(api_report_batch_is_empty(&l->round));
 }
 
-static void a_late_ready_status_does_not_hide_a_failed_master(void **state) {
+static void a_disconnect_after_a_ready_status_has_the_normal_timeout(void **state) {
   struct lost_world *l = *state;
-  put_link(l, "n2", "n2", true, true);
-  gw_node_timeouts_start(&l->lost, "n2");
-  store_ready(l, "n2", MODEL__NODE_STATE__NODE_UNREACHABLE);
+  store_ready(l, "n3", MODEL__NODE_STATE__NODE_UNREACHABLE);
+  gw_node_timeouts_start(&l->lost, "n3");
 
   pass(l, NS_PER_SEC);
   gw_node_timeouts_check(&l->lost, &l->round);
-  assert_true(marks_unreachable(l, "n2"));
+  assert_true(marks_unreachable(l, "n3"));
 }
 
 static void other_status_changes_do_not_restart_the_timeout(void **state) {
@@ -260,6 +276,12 @@ static void other_status_changes_do_not_restart_the_timeout(void **state) {
   store_ready(l, "n3", MODEL__NODE_STATE__NODE_READY);
   gw_node_timeouts_follow_status(&l->lost, api_cache_node_status(&l->w->api.cache, "n3"), NULL);
   assert_int_equal(gw_node_timeouts_check(&l->lost, &l->round), at);
+}
+
+static void a_single_master_does_not_wait_for_links(void **state) {
+  struct lost_world *l = *state;
+  put_master(l, "n1");
+  assert_int_equal(store_ready(l, "n3", MODEL__NODE_STATE__NODE_UNREACHABLE), INT64_MAX);
 }
 
 /* An earlier process of this master may have left records. */
@@ -297,6 +319,7 @@ static void a_second_machine_with_the_same_key_is_recognized(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define WITH_MASTERS(name) cmocka_unit_test_setup_teardown(name, setup_masters, teardown)
       T(a_node_becomes_unreachable_after_its_timeout),
       T(the_timeout_is_a_cluster_setting),
       T(a_reconnected_agent_stops_the_timeout),
@@ -304,11 +327,12 @@ int main(void) {
       T(a_node_that_another_master_has_is_not_lost),
       T(a_dead_masters_link_to_its_own_machine_does_not_count),
       T(a_living_masters_link_to_its_own_agent_counts),
-      T(a_timeout_does_not_expire_between_a_ready_status_and_its_link),
-      T(a_ready_node_whose_link_is_never_stored_times_out),
-      T(a_master_that_reports_its_own_node_ready_stays_ready),
-      T(a_late_ready_status_does_not_hide_a_failed_master),
-      T(other_status_changes_do_not_restart_the_timeout),
+      WITH_MASTERS(a_timeout_does_not_expire_between_a_ready_status_and_its_link),
+      WITH_MASTERS(a_ready_node_whose_link_is_never_stored_times_out),
+      WITH_MASTERS(a_master_that_reports_its_own_node_ready_stays_ready),
+      WITH_MASTERS(a_disconnect_after_a_ready_status_has_the_normal_timeout),
+      WITH_MASTERS(other_status_changes_do_not_restart_the_timeout),
+      T(a_single_master_does_not_wait_for_links),
       T(own_records_do_not_count),
       T(a_second_machine_with_the_same_key_is_recognized),
   };
