@@ -232,10 +232,14 @@ void volume_date_by_sync(Model__VolumeCopy *copy, const Model__CopyNote *sync) {
   copy->moment_ms = sync->complete ? sync->ms : 0;
 }
 
+void volume_start_expiry(const struct volume_edit *edit, Model__VolumeCopy *copy) {
+  PB_SET(copy, expires_ms, edit->now_ms + VOLUME_OLD_COPY_DAYS * DAY_MS);
+}
+
 void volume_set_orphaned_snapshot(const struct volume_edit *edit, Model__VolumeCopy *copy) {
   PB_SET(copy, role, MODEL__COPY_ROLE__COPY_SNAPSHOT);
   PB_SET(copy, moment_ms, copy->since_ms);
-  PB_SET(copy, expires_ms, edit->now_ms + VOLUME_OLD_COPY_DAYS * DAY_MS);
+  volume_start_expiry(edit, copy);
 }
 
 void volume_drop_copy(Model__VolumeRecord *record, uint32_t number) {

@@ -227,6 +227,14 @@ static void replace_current(const struct volume_edit *edit, Model__VolumeRecord 
   standby_follow_switch(edit, record, op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, expires);
 }
 
+/* Keeps the content that a write-back replaced. A diverged source starts to expire, because its content is now active. */
+static void keep_overwritten(const struct volume_edit *edit, Model__VolumeRecord *record, bool has_diverged) {
+  const Model__VolumeOperation *op = record->operation;
+  volume_set_replaced(edit, record, op->saved, op->id, !has_diverged);
+  if (has_diverged)
+    volume_start_expiry(edit, PB_BORROW(volume_copy(record, op->copy)));
+}
+
 static void keep_for_undo(Model__VolumeRecord *record, uint32_t replaced) {
   Model__VolumeCopy *undo = TAKE(record->operation->undo), *copy = PB_BORROW(volume_copy(record, replaced));
   assert(copy && !copy->snapshot);
@@ -273,7 +281,7 @@ static void switch_copies(struct volume_edit *edit, const struct volume_group *g
     update_placeholder(record, next);
     replace_current(edit, record, next, has_diverged);
     if (op->saved)
-      volume_set_replaced(edit, record, op->saved, op->id, !has_diverged);
+      keep_overwritten(edit, record, has_diverged);
     if (op->undo)
       keep_for_undo(record, op->saved ? op->saved : volume_current(group->records[i])->number);
 

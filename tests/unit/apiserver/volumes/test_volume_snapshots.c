@@ -369,6 +369,8 @@ static const Model__VolumeCopy *revert_host_path(bool old_copy_expires) {
     complete_tasks();
   }
 
+  assert_int_not_equal(volume_copy(volume(":srv"), number)->expires_ms, 0);
+
   const Model__VolumeCopy *replaced = volume_copy(volume(":srv"), saved);
   assert_int_equal(replaced->role, ROLE(OLD));
   return replaced;
