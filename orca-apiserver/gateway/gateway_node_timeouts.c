@@ -70,6 +70,13 @@ static bool is_connected(const struct gw_node_timeouts *lost, enum gw_role role,
                                                    : node_links_proxy_elsewhere(cache, self, node, disconnected)));
 }
 
+/* Restarts the timeout with `grace`, or with what remains of an earlier grace period if that is longer. */
+static int64_t extend(struct gw_node_timeouts *lost, const char *node, int64_t grace) {
+  const struct gw_node_timeout *running = api_smap_get(&lost->nodes, node);
+  int64_t remaining = running ? running->since + running->grace - loop_now(lost->api->loop) : 0;
+  return start(lost, node, remaining > grace ? remaining : grace, false);
+}
+
 int64_t gw_node_timeouts_start_absent(struct gw_node_timeouts *lost, int64_t grace) {
   int64_t next = INT64_MAX;
   size_t count;
@@ -78,7 +85,7 @@ int64_t gw_node_timeouts_start_absent(struct gw_node_timeouts *lost, int64_t gra
     const Model__NodeStatus *s = API_MSG(&all[i], Model__NodeStatus);
     if ((s->state != MODEL__NODE_STATE__NODE_READY && !PB_GET(s, machine_answers, false)) || is_connected(lost, GW_AGENT, PB_STR(s->name), false))
       continue;
-    int64_t at = start(lost, PB_STR(s->name), grace, false);
+    int64_t at = extend(lost, PB_STR(s->name), grace);
     next = at < next ? at : next;
   }
   return next;

@@ -268,6 +268,14 @@ static void a_disconnect_after_a_ready_status_has_the_normal_timeout(void **stat
   assert_true(marks_unreachable(l, "n3"));
 }
 
+static void a_failed_report_does_not_shorten_the_wait_for_a_link(void **state) {
+  struct lost_world *l = *state;
+  int64_t at = store_ready(l, "n3", MODEL__NODE_STATE__NODE_UNREACHABLE);
+
+  pass(l, NS_PER_SEC);
+  assert_int_equal(gw_node_timeouts_start_absent(&l->lost, 0), at);
+}
+
 static void other_status_changes_do_not_restart_the_timeout(void **state) {
   struct lost_world *l = *state;
   int64_t at = gw_node_timeouts_start(&l->lost, "n3");
@@ -331,6 +339,7 @@ int main(void) {
       WITH_MASTERS(a_ready_node_whose_link_is_never_stored_times_out),
       WITH_MASTERS(a_master_that_reports_its_own_node_ready_stays_ready),
       WITH_MASTERS(a_disconnect_after_a_ready_status_has_the_normal_timeout),
+      WITH_MASTERS(a_failed_report_does_not_shorten_the_wait_for_a_link),
       WITH_MASTERS(other_status_changes_do_not_restart_the_timeout),
       T(a_single_master_does_not_wait_for_links),
       T(own_records_do_not_count),
