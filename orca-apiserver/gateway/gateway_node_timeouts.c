@@ -70,7 +70,7 @@ static bool is_connected(const struct gw_node_timeouts *lost, enum gw_role role,
                                                    : node_links_proxy_elsewhere(cache, self, node, disconnected)));
 }
 
-/* Restarts the timeout with `grace`, or with what remains of an earlier grace period if that is longer. */
+/* Restarts the node's timeout. The new grace period is `grace` or the rest of the current one, whichever is longer. */
 static int64_t extend(struct gw_node_timeouts *lost, const char *node, int64_t grace) {
   const struct gw_node_timeout *running = api_smap_get(&lost->nodes, node);
   int64_t remaining = running ? running->since + running->grace - loop_now(lost->api->loop) : 0;

@@ -28,8 +28,8 @@ uint32_t gw_long_heartbeat_ms(const struct api *api);
 int64_t gw_node_timeouts_start(struct gw_node_timeouts *lost, const char *node);
 /* The same for every node that is ready in the store and whose agent is not connected: at least `grace`. */
 int64_t gw_node_timeouts_start_absent(struct gw_node_timeouts *lost, int64_t grace);
-/* With several masters, starts or restarts the timeout of a node that has become ready: at least GW_LINKS_TTL. A master stores the node's link in a
- * separate transaction, which may commit later or, if that master fails, never. `old` and `now` may be NULL. */
+/* Restarts a node's timeout with a grace period of GW_LINKS_TTL when its status changes to ready. Its /node-links record is written in a separate
+ * transaction, which can be delayed or lost. Does nothing if the cluster has only one master. `old` and `now` may be NULL. */
 int64_t gw_node_timeouts_follow_status(struct gw_node_timeouts *lost, const Model__NodeStatus *old, const Model__NodeStatus *now);
 /* Adds the nodes whose timeout has expired to the batch, as unreachable. */
 int64_t gw_node_timeouts_check(struct gw_node_timeouts *lost, struct api_report_batch *round);

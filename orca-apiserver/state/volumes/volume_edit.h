@@ -49,7 +49,7 @@ void volume_add_first_copy(const struct volume_edit *edit, Model__VolumeRecord *
 void volume_set_role(const struct volume_edit *edit, Model__VolumeRecord *record, uint32_t number, Model__CopyRole role, bool expires);
 void volume_set_replaced(const struct volume_edit *edit, Model__VolumeRecord *record, uint32_t number, const char *operation, bool expires);
 void volume_date_by_sync(Model__VolumeCopy *copy, const Model__CopyNote *sync); /* for an old copy, by its node's note */
-/* The copy expires VOLUME_OLD_COPY_DAYS from now. */
+/* Sets the copy to expire in VOLUME_OLD_COPY_DAYS days. */
 void volume_start_expiry(const struct volume_edit *edit, Model__VolumeCopy *copy);
 /* Makes the copy part of no snapshot. It is never activated, and expires like an old copy. */
 void volume_set_orphaned_snapshot(const struct volume_edit *edit, Model__VolumeCopy *copy);

@@ -227,7 +227,8 @@ static void replace_current(const struct volume_edit *edit, Model__VolumeRecord 
   standby_follow_switch(edit, record, op->work == MODEL__VOLUME_WORK__VOLUME_WORK_MOVE, expires);
 }
 
-/* Keeps the content that a write-back replaced. A diverged source starts to expire, because its content is now active. */
+/* Keeps the data that was overwritten in place as an old copy. If the source copy had diverged, the overwritten data never expires, and the source
+ * gets an expiry instead, because the volume now holds its data. */
 static void keep_overwritten(const struct volume_edit *edit, Model__VolumeRecord *record, bool has_diverged) {
   const Model__VolumeOperation *op = record->operation;
   volume_set_replaced(edit, record, op->saved, op->id, !has_diverged);

@@ -211,7 +211,7 @@ static int setup_masters(void **state) {
   return 0;
 }
 
-/* Stores the node as ready. Returns the time of the next check. */
+/* Changes the node's stored status from `old_state` to ready. Returns when the timeouts must be checked next. */
 static int64_t store_ready(struct lost_world *l, const char *name, Model__NodeState old_state) {
   Model__NodeStatus old = MODEL__NODE_STATUS__INIT;
   PB_SET(&old, state, old_state);

@@ -348,7 +348,7 @@ static void a_committed_write_back_cannot_be_aborted(void **state) {
   EXPECT_SNAPSHOT("undo", COMPLETE);
 }
 
-/* Reverts a host path to an old copy of its content. Returns the copy that keeps the replaced content. */
+/* Reverts a host-path volume to an old copy. Returns the copy that holds the overwritten data. */
 static const Model__VolumeCopy *revert_host_path(bool old_copy_expires) {
   put_user("web", 1, "mounts = [{ source = '/srv', target = '/srv', read_only = false }]");
   put_volume(":srv", "", "n2", MODEL__VOLUME_STORAGE__STORAGE_HOST_PATH);
